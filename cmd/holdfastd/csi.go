@@ -46,9 +46,8 @@ var (
 	_ controller.ReclaimObserver = (*server.Metrics)(nil)
 	_ controller.OrphanObserver  = (*server.Metrics)(nil)
 
-	_ admin.Controller = (*controller.Server)(nil)
-	_ admin.Node       = (*node.Server)(nil)
-	_ admin.Images     = (*imageio.Server)(nil)
+	_ admin.Node   = (*node.Server)(nil)
+	_ admin.Images = (*imageio.Server)(nil)
 )
 
 type csiFlags struct {
@@ -269,13 +268,12 @@ func (p *csiParts) serve(ctx context.Context, driver storage.Driver) error {
 			csi.RegisterSnapshotMetadataServer(s.Registrar(), blocks)
 			who.Changes = true
 		}
-		groups := c.GroupSnapshots()
-		csi.RegisterGroupControllerServer(s.Registrar(), groups)
-		who.Groups = groups.Possible
-		p.admin.AddController(driver, c)
-		background = append(background, c.Clean, c.WatchFences, c.WatchOrphans, func(ctx context.Context) error {
-			return c.SparsifyEvery(ctx, p.flags.sparsifyEvery)
-		}, func(ctx context.Context) error { return c.WatchCaps(ctx, p.metrics.CapsMissing) })
+		csi.RegisterGroupControllerServer(s.Registrar(), c.Groups)
+		who.Groups = c.Groups.Possible
+		p.admin.AddController(driver, admin.Controller{Records: c.Admin, OrphanSearch: c.Orphans, Volumes: c})
+		background = append(background, c.Cleaner.Clean, c.Fencer.WatchFences, c.Orphans.WatchOrphans, func(ctx context.Context) error {
+			return c.Admin.SparsifyEvery(ctx, p.flags.sparsifyEvery)
+		}, func(ctx context.Context) error { return c.Admin.WatchCaps(ctx, p.metrics.CapsMissing) })
 	}
 	if slices.Contains(p.flags.services, "node") {
 		n, closeNode, err := p.node(driver)

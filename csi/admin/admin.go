@@ -6,7 +6,6 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -16,12 +15,34 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
-	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
-// Controller is the administrative interface of a driver's controller service.
-type Controller interface {
+// Controller has the administrative interfaces of a driver's controller service.
+type Controller struct {
+	Records
+	OrphanSearch
+	Volumes
+}
+
+// OrphanSearch finds and deletes orphans.
+type OrphanSearch interface {
+	Orphans(ctx context.Context) (volumeapi.Orphans, error)
+	// Summary returns the result of the last search for orphans.
+	Summary() volumeapi.Summary
+	// DeleteOrphans ignores the IDs of other drivers.
+	DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error)
+}
+
+// Volumes changes volumes in ways that CSI does not have.
+type Volumes interface {
+	Rollback(ctx context.Context, request volumeapi.RollbackRequest) (volumeapi.RolledBack, error)
+	// Unpublish detaches a volume from a node, and fences the node if it still uses the volume.
+	Unpublish(ctx context.Context, id string, node storage.NodeID) error
+}
+
+// Records reports on volumes, and maintains them.
+type Records interface {
 	Inventory(ctx context.Context) (volumeapi.Inventory, error)
 	// CheckedInventory also checks the data of all snapshots.
 	CheckedInventory(ctx context.Context) (volumeapi.Inventory, error)
@@ -29,19 +50,11 @@ type Controller interface {
 	Lookup(ctx context.Context, q volumeapi.Query) (volumeapi.Inventory, error)
 	Count(ctx context.Context) (volumeapi.Counts, error)
 	Adoptable(ctx context.Context) (volumeapi.Adoptables, error)
-	Orphans(ctx context.Context) (volumeapi.Orphans, error)
-	// Summary returns the result of the last search for orphans.
-	Summary() volumeapi.Summary
-	// DeleteOrphans ignores the IDs of other drivers.
-	DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error)
 	Pending(ctx context.Context, name string) ([]volumeapi.Pending, error)
 	Rewrap(ctx context.Context, id string, secrets map[string]string) (volumeapi.Rewrapped, error)
 	// CheckKey returns fault.Denied unless the secrets unlock an encrypted volume.
 	CheckKey(ctx context.Context, id string, secrets map[string]string) error
-	Rollback(ctx context.Context, request volumeapi.RollbackRequest) (volumeapi.RolledBack, error)
 	Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error)
-	// Unpublish detaches a volume from a node, and fences the node if it still uses the volume.
-	Unpublish(ctx context.Context, id string, node storage.NodeID) error
 	// Allocated returns a volume's name and the space that it uses on the cluster.
 	Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error)
 }
@@ -91,58 +104,23 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 // Handler routes the API's paths.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+volumeapi.PathRecords, handle(s, s.records))
-	mux.HandleFunc("GET "+volumeapi.PathCounts, handle(s, s.counts))
-	mux.HandleFunc("GET "+volumeapi.PathAdoptable, handle(s, s.adoptable))
-	mux.HandleFunc("GET "+volumeapi.PathOrphans, handle(s, s.orphans))
-	mux.HandleFunc("POST "+volumeapi.PathDeleteOrphans, handle(s, s.deleteOrphans))
-	mux.HandleFunc("GET "+volumeapi.PathSummary, handle(s, s.summary))
-	mux.HandleFunc("GET "+volumeapi.PathPending, handle(s, s.pending))
-	mux.HandleFunc("POST "+volumeapi.PathRewrap, handle(s, s.rewrap))
-	mux.HandleFunc("POST "+volumeapi.PathCheckKey, handle(s, s.checkKey))
-	mux.HandleFunc("POST "+volumeapi.PathRollback, handle(s, s.rollback))
-	mux.HandleFunc("POST "+volumeapi.PathSparsify, handle(s, s.sparsify))
-	mux.HandleFunc("POST "+volumeapi.PathTrim, handle(s, s.trim))
-	mux.HandleFunc("POST "+volumeapi.PathUnpublish, handle(s, s.unpublish))
+	mux.HandleFunc("GET "+volumeapi.PathRecords, jsonrpc.HandleRequest(s.log, bodyLimit, s.records))
+	mux.HandleFunc("GET "+volumeapi.PathCounts, jsonrpc.HandleRequest(s.log, bodyLimit, s.counts))
+	mux.HandleFunc("GET "+volumeapi.PathAdoptable, jsonrpc.HandleRequest(s.log, bodyLimit, s.adoptable))
+	mux.HandleFunc("GET "+volumeapi.PathOrphans, jsonrpc.HandleRequest(s.log, bodyLimit, s.orphans))
+	mux.HandleFunc("POST "+volumeapi.PathDeleteOrphans, jsonrpc.HandleRequest(s.log, bodyLimit, s.deleteOrphans))
+	mux.HandleFunc("GET "+volumeapi.PathSummary, jsonrpc.HandleRequest(s.log, bodyLimit, s.summary))
+	mux.HandleFunc("GET "+volumeapi.PathPending, jsonrpc.HandleRequest(s.log, bodyLimit, s.pending))
+	mux.HandleFunc("POST "+volumeapi.PathRewrap, jsonrpc.HandleRequest(s.log, bodyLimit, s.rewrap))
+	mux.HandleFunc("POST "+volumeapi.PathCheckKey, jsonrpc.HandleRequest(s.log, bodyLimit, s.checkKey))
+	mux.HandleFunc("POST "+volumeapi.PathRollback, jsonrpc.HandleRequest(s.log, bodyLimit, s.rollback))
+	mux.HandleFunc("POST "+volumeapi.PathSparsify, jsonrpc.HandleRequest(s.log, bodyLimit, s.sparsify))
+	mux.HandleFunc("POST "+volumeapi.PathTrim, jsonrpc.HandleRequest(s.log, bodyLimit, s.trim))
+	mux.HandleFunc("POST "+volumeapi.PathUnpublish, jsonrpc.HandleRequest(s.log, bodyLimit, s.unpublish))
 	if s.images != nil {
 		s.routeImages(mux)
 	}
 	return mux
-}
-
-// handle responds with the result of fn. Requests are not logged, because they contain secrets.
-func handle[A any](s *Server, fn func(*http.Request) (A, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
-		response, err := fn(r)
-		var body any = response
-		w.Header().Set("Content-Type", "application/json")
-		if err != nil {
-			s.log.Warn("admin call failed", "method", r.URL.Path, logging.KeyError, err)
-			w.WriteHeader(statusOf(err))
-			body = jsonrpc.FailureOf(err)
-		}
-		if err := json.NewEncoder(w).Encode(body); err != nil {
-			s.log.Debug("admin call was cancelled", "method", r.URL.Path, logging.KeyError, err)
-		}
-	}
-}
-
-func statusOf(err error) int {
-	switch {
-	case errors.Is(err, fault.Invalid):
-		return http.StatusBadRequest
-	case errors.Is(err, fault.NotFound):
-		return http.StatusNotFound
-	case errors.Is(err, fault.Denied):
-		return http.StatusForbidden
-	case errors.Is(err, fault.Busy), errors.Is(err, fault.Precondition), errors.Is(err, fault.Aborted):
-		return http.StatusConflict
-	case errors.Is(err, fault.Unavailable):
-		return http.StatusServiceUnavailable
-	default:
-		return http.StatusInternalServerError
-	}
 }
 
 func read[Q any](r *http.Request) (Q, error) {
@@ -160,7 +138,7 @@ var drivers = []storage.Driver{storage.CephFS, storage.RBD}
 func forEachController(s *Server, query func(Controller) error) error {
 	requested := false
 	for _, d := range drivers {
-		if c := s.controllers[d]; c != nil {
+		if c, ok := s.controllers[d]; ok {
 			requested = true
 			if err := query(c); err != nil {
 				return err

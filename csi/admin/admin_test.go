@@ -96,7 +96,7 @@ func serve(t *testing.T, d *driver) (*volumeapi.Client, *strings.Builder) {
 	log := &strings.Builder{}
 	s := admin.New(slog.New(slog.NewTextHandler(log, nil)))
 	if d != nil {
-		s.AddController(storage.RBD, d)
+		s.AddController(storage.RBD, admin.Controller{Records: d, OrphanSearch: d, Volumes: d})
 		s.AddNode(storage.RBD, d)
 	}
 	ctx, stop := context.WithCancel(t.Context())

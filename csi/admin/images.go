@@ -34,7 +34,7 @@ type Images interface {
 func (s *Server) SetImages(images Images) { s.images = images }
 
 func (s *Server) routeImages(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+volumeapi.PathImageLook, handle(s, jsonHandler(s.images.Look)))
+	mux.HandleFunc("POST "+volumeapi.PathImageLook, jsonrpc.HandleRequest(s.log, bodyLimit, jsonHandler(s.images.Look)))
 	mux.HandleFunc("POST "+volumeapi.PathImport, s.session(func(ctx context.Context, r *http.Request) (any, string, error) {
 		response, err := jsonHandler(s.images.Import)(r.WithContext(ctx))
 		return response, response.Session, err
@@ -43,19 +43,19 @@ func (s *Server) routeImages(mux *http.ServeMux) {
 		response, err := jsonHandler(s.images.Export)(r.WithContext(ctx))
 		return response, response.Session, err
 	}, func(f *jsonrpc.Failure) any { return volumeapi.ExportSession{Failure: f} }))
-	mux.HandleFunc("PUT "+volumeapi.PathImageData, handle(s, s.writeImage))
+	mux.HandleFunc("PUT "+volumeapi.PathImageData, jsonrpc.HandleRequest(s.log, bodyLimit, s.writeImage))
 	mux.HandleFunc("GET "+volumeapi.PathImageData, s.readImage)
-	mux.HandleFunc("GET "+volumeapi.PathExtents, handle(s, s.extents))
+	mux.HandleFunc("GET "+volumeapi.PathExtents, jsonrpc.HandleRequest(s.log, bodyLimit, s.extents))
 	mux.HandleFunc("POST "+volumeapi.PathImageKeep,
-		handle(s, jsonHandler(func(ctx context.Context, r volumeapi.KeepRequest) (struct{}, error) {
+		jsonrpc.HandleRequest(s.log, bodyLimit, jsonHandler(func(ctx context.Context, r volumeapi.KeepRequest) (struct{}, error) {
 			return struct{}{}, s.images.Keep(ctx, r)
 		})))
 	mux.HandleFunc("POST "+volumeapi.PathCompare,
-		handle(s, jsonHandler(func(ctx context.Context, r volumeapi.CompareRequest) (struct{}, error) {
+		jsonrpc.HandleRequest(s.log, bodyLimit, jsonHandler(func(ctx context.Context, r volumeapi.CompareRequest) (struct{}, error) {
 			return struct{}{}, s.images.Compare(ctx, r)
 		})))
 	mux.HandleFunc("POST "+volumeapi.PathImageFinish,
-		handle(s, jsonHandler(func(ctx context.Context, r volumeapi.SessionRequest) (volumeapi.ImageFinished, error) {
+		jsonrpc.HandleRequest(s.log, bodyLimit, jsonHandler(func(ctx context.Context, r volumeapi.SessionRequest) (volumeapi.ImageFinished, error) {
 			return s.images.Finish(ctx, r.Session)
 		})))
 }
@@ -141,7 +141,7 @@ func (s *Server) readImage(w http.ResponseWriter, r *http.Request) {
 		data, sum, err = s.images.Read(r.Context(), q.Get("session"), offset, int(length))
 	}
 	if err != nil {
-		handle(s, func(*http.Request) (struct{}, error) { return struct{}{}, err })(w, r)
+		jsonrpc.HandleRequest(s.log, bodyLimit, func(*http.Request) (struct{}, error) { return struct{}{}, err })(w, r)
 		return
 	}
 	w.Header().Set(volumeapi.HeaderSum, sum)

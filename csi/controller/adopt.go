@@ -16,7 +16,7 @@ import (
 
 // foreign parses the ID of a volume that ceph-csi created. If the ID is not in ceph-csi's format, it returns the error that the caller
 // passed in. For an unknown cluster it returns fault.Invalid, never NotFound, because the volume may still exist.
-func (s *Server) foreign(id string, cause error) (volumeid.Handle, error) {
+func (s *catalog) foreign(id string, cause error) (volumeid.Handle, error) {
 	f, err := volumeid.ParseForeign(id)
 	if err != nil {
 		return volumeid.Handle{}, cause
@@ -32,7 +32,7 @@ func (s *Server) foreign(id string, cause error) (volumeid.Handle, error) {
 
 // readRecord reads the record of a volume or snapshot without taking its lease. If ceph-csi created the object and it has no record yet,
 // readRecord builds a record in memory.
-func (s *Server) readRecord(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
+func (s *catalog) readRecord(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
 	r, err := s.storeFor(site, kind).Read(ctx, h.NameHash)
 	if errors.Is(err, fault.NotFound) && !h.Foreign.IsZero() {
 		return s.adopt(ctx, site, kind, h)
@@ -40,7 +40,7 @@ func (s *Server) readRecord(ctx context.Context, site clustermap.Site, kind stri
 	return r, err
 }
 
-func (s *Server) storeFor(site clustermap.Site, kind string) *record.Store {
+func (s *catalog) storeFor(site clustermap.Site, kind string) *record.Store {
 	if kind == record.KindSnapshot {
 		return s.snapshots(site)
 	}
@@ -50,7 +50,7 @@ func (s *Server) storeFor(site clustermap.Site, kind string) *record.Store {
 // leaseRecord takes the lease on the record of a volume or snapshot. For an object that ceph-csi created, it creates the record on first
 // use. The record is needed to store publications and the start of a deletion, because Holdfast does not write to ceph-csi's journal. If
 // toDelete is true, leaseRecord also accepts an object that ceph-csi has partly deleted.
-func (s *Server) leaseRecord(
+func (s *catalog) leaseRecord(
 	ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle, toDelete bool,
 ) (context.Context, *record.Held, error) {
 	store := s.storeFor(site, kind)
@@ -78,7 +78,7 @@ func (s *Server) leaseRecord(
 	return work, held, nil
 }
 
-func (s *Server) adopt(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
+func (s *catalog) adopt(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
 	r, err := s.Backend.Adopt(ctx, site, kind, h)
 	if err == nil {
 		r.Created = s.Now().UTC()
@@ -91,7 +91,7 @@ func (s *Server) adopt(ctx context.Context, site clustermap.Site, kind string, h
 
 // hasRecord reports whether the volume has a record. A ceph-csi volume without a record was never published by Holdfast, so there is no
 // need to adopt it.
-func (s *Server) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[string]string) (bool, error) {
+func (s *catalog) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[string]string) (bool, error) {
 	if h.Foreign.IsZero() {
 		return true, nil
 	}
@@ -107,7 +107,7 @@ func (s *Server) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[s
 }
 
 // Adoptable lists the volumes in ceph-csi's journals, on every cluster in the cluster map.
-func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
+func (s *Admin) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 	var found volumeapi.Adoptables
 	// An old connection lacks the caps for pools that were granted since, and such pools are left out without an error.
 	if _, err := s.eachSite(ctx, func(site clustermap.Site) error {
@@ -142,7 +142,7 @@ func (s *Server) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 const readers = 8
 
 // adoptable describes a ceph-csi volume. If the volume cannot be read, the error is reported as the reason why it cannot be adopted now.
-func (s *Server) adoptable(ctx context.Context, site clustermap.Site, h volumeid.Handle) volumeapi.Adoptable {
+func (s *Admin) adoptable(ctx context.Context, site clustermap.Site, h volumeid.Handle) volumeapi.Adoptable {
 	a := volumeapi.Adoptable{Driver: h.Driver, Cluster: site.Entry.ID, ID: h.String()}
 	r, err := s.store(site).Read(ctx, h.NameHash)
 	a.Adopted = err == nil

@@ -94,7 +94,7 @@ func TestAnAdoptedSnapshotIsFoundByNameWithoutAnyForeignVolume(t *testing.T) {
 	device := b.fake.Open(t, "rbd", "", "csi-snap-"+oldSnapshot)
 	defer device.Close(t)
 	wantClass(t, b.dropSnapshot(t, id), fault.Busy) // this creates its record
-	found, err := b.Lookup(t.Context(), volumeapi.Query{Kind: "snapshot", Name: "snapshot-1", Adopted: true})
+	found, err := b.Admin.Lookup(t.Context(), volumeapi.Query{Kind: "snapshot", Name: "snapshot-1", Adopted: true})
 	if err != nil || len(found.Records) != 1 {
 		t.Errorf("found %+v, %v", found, err)
 	}
@@ -159,7 +159,7 @@ func TestAForeignImageThatCannotBeOpenedIsNotTakenForGone(t *testing.T) {
 	v := b.legacy(t, nil)
 	for _, known := range []bool{false, true} {
 		b.failing("Images.Info "+oldImage, fault.NotFound)
-		list, err := b.Adoptable(t.Context())
+		list, err := b.Admin.Adoptable(t.Context())
 		b.must(t, err)
 		for _, a := range list.Volumes {
 			if a.ID == v.id && !known && !strings.Contains(a.Refused, "cannot be opened") {

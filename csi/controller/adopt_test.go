@@ -74,7 +74,7 @@ func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		ctx := t.Context()
 		v := b.legacy(t, nil)
-		list, err := b.Adoptable(ctx)
+		list, err := b.Admin.Adoptable(ctx)
 		b.must(t, err)
 		for _, a := range list.Volumes {
 			if own := a.ID == v.id; own != (a.Refused == "") || own && (a.Name != oldName || a.Backend != oldImage || a.Adopted) {
@@ -312,7 +312,7 @@ func TestOneForeignVolumeThatCannotBeLookedAtHidesNoOther(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.failing("Objects.Pairs csi.volume.0"+oldUUID[1:], fault.Unavailable)
-		list, err := b.Adoptable(t.Context())
+		list, err := b.Admin.Adoptable(t.Context())
 		b.must(t, err)
 		if len(list.Volumes) != 2 {
 			t.Fatalf("listed %+v", list)
@@ -343,7 +343,7 @@ func TestVolumesOfAPoolThatWasJustGrantedAreListedAndAdopted(t *testing.T) {
 	v := b.legacy(t, nil)
 	b.fake.Deny("rbd")
 	b.fake.Permit("rbd")
-	if list, err := b.Adoptable(t.Context()); err != nil || len(list.Volumes) != 2 || list.Volumes[1].ID != v.id {
+	if list, err := b.Admin.Adoptable(t.Context()); err != nil || len(list.Volumes) != 2 || list.Volumes[1].ID != v.id {
 		t.Errorf("%+v, %v", list, err)
 	}
 	b.fake.Deny("rbd")
@@ -408,7 +408,7 @@ func TestANodeThatKeepsAForeignVolumeIsFenced(t *testing.T) {
 			t.Fatalf("on the blocklist: %v", got)
 		}
 		b.forget(t, v.id, "hf1:a")
-		b.must(t, b.SweepFences(t.Context()))
+		b.must(t, b.Fencer.SweepFences(t.Context()))
 		if got := b.fake.Fenced(); len(got) != 0 {
 			t.Errorf("on the blocklist: %v", got)
 		}
@@ -427,7 +427,7 @@ func TestTheOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
 		if b.driver == storage.RBD {
 			other = storage.CephFS
 		}
-		b.must(t, newBench(t, other, b.fake).SweepFences(t.Context()))
+		b.must(t, newBench(t, other, b.fake).Fencer.SweepFences(t.Context()))
 		note, err := fence.Notes(b.fake.Connect(), "").Read(t.Context(), fence.Name("hf1:a", v.id))
 		b.must(t, err)
 		if note == nil || note.Value.Fenced == nil {
@@ -436,7 +436,7 @@ func TestTheOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
 		if got := b.fake.Fenced(); len(got) != 1 {
 			t.Errorf("on the blocklist: %v", got)
 		}
-		b.must(t, b.SweepFences(t.Context()))
+		b.must(t, b.Fencer.SweepFences(t.Context()))
 		if c := b.condition(t, v.id); len(b.fake.Fenced()) != 0 || strings.Contains(c, "fenced") {
 			t.Errorf("on the blocklist: %v, condition %s", b.fake.Fenced(), c)
 		}

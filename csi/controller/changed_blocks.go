@@ -23,14 +23,14 @@ type Differ interface {
 // external-snapshot-metadata sidecar forwards the calls, and handles tokens and TLS.
 type ChangedBlocks struct {
 	csi.UnimplementedSnapshotMetadataServer
-	server *Server
+	*catalog
 	differ Differ
 }
 
 // ChangedBlocks returns the service, and false if the backend cannot compare snapshots.
 func (s *Server) ChangedBlocks() (*ChangedBlocks, bool) {
 	differ, ok := s.Backend.(Differ)
-	return &ChangedBlocks{server: s, differ: differ}, ok
+	return &ChangedBlocks{catalog: s.catalog, differ: differ}, ok
 }
 
 // blocksInMessage is the default and the maximum number of blocks in one message. gRPC clients accept 4 MiB, and a block takes up to 24
@@ -78,15 +78,15 @@ func (c *ChangedBlocks) GetMetadataDelta(request *csi.GetMetadataDeltaRequest, s
 }
 
 func (c *ChangedBlocks) find(ctx context.Context, id string, secrets map[string]string) (clustermap.Site, *record.Record, error) {
-	h, err := c.server.handle(id)
+	h, err := c.handle(id)
 	if err != nil {
 		return clustermap.Site{}, nil, err
 	}
-	site, err := c.server.connect(ctx, h.Cluster, secrets)
+	site, err := c.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return site, nil, err
 	}
-	r, err := c.server.findSnapshot(ctx, h, secrets)
+	r, err := c.findSnapshot(ctx, h, secrets)
 	if err == nil && r.State != record.Ready {
 		err = fault.New(fault.NotFound, "snapshot %s is %s", id, r.State)
 	}

@@ -14,7 +14,7 @@ type keyChecker interface {
 }
 
 // CheckKey returns fault.Denied unless the secrets unlock an encrypted volume or snapshot. It changes nothing.
-func (s *Server) CheckKey(ctx context.Context, id string, secrets map[string]string) error {
+func (s *Admin) CheckKey(ctx context.Context, id string, secrets map[string]string) error {
 	h, err := s.handle(id)
 	if err != nil {
 		return err

@@ -41,7 +41,7 @@ func (b slowCopies) restore(name string) *csi.CreateVolumeRequest {
 
 func (b *bench) inspect(t *testing.T, name string) volumeapi.Record {
 	t.Helper()
-	found, err := b.Lookup(t.Context(), volumeapi.Query{Kind: record.KindVolume, Name: name})
+	found, err := b.Admin.Lookup(t.Context(), volumeapi.Query{Kind: record.KindVolume, Name: name})
 	if err != nil || len(found.Records) != 1 {
 		t.Fatalf("volume %s: %+v, %v", name, found, err)
 	}
@@ -124,7 +124,7 @@ func TestCapsAreReportedUntilGranted(t *testing.T) {
 		defer cancel()
 		b.failing("Subvolumes.CheckCopyCaps", fault.Denied)
 		var reports []bool
-		b.must(t, b.WatchCaps(ctx, func(_ storage.ClusterID, areMissing bool) {
+		b.must(t, b.Admin.WatchCaps(ctx, func(_ storage.ClusterID, areMissing bool) {
 			reports = append(reports, areMissing)
 			b.fake.Hook(nil)
 		}))

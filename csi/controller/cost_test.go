@@ -63,7 +63,7 @@ func TestASnapshotOfAMovedVolumeHasTheNewPath(t *testing.T) {
 	})
 	must(t, err)
 	b.snapshot(t, "s", v)
-	found, err := b.Lookup(t.Context(), volumeapi.Query{Kind: "snapshot", Name: "s"})
+	found, err := b.Admin.Lookup(t.Context(), volumeapi.Query{Kind: "snapshot", Name: "s"})
 	if err != nil || len(found.Records) != 1 || !strings.HasSuffix(found.Records[0].Context["subvolumePath"], "/moved") {
 		t.Errorf("%+v, %v", found, err)
 	}
@@ -78,7 +78,7 @@ func TestALookupDoesNotDependOnTheNumberOfVolumes(t *testing.T) {
 				{"volume", "v", "v"}, {"volume", v.GetVolumeId(), "v"}, {"snapshot", "s", "s"}, {"snapshot", s.GetSnapshotId(), "s"},
 				{"volume", "s", ""}, {"snapshot", v.GetVolumeId(), ""},
 			} {
-				found, err := b.Lookup(t.Context(), volumeapi.Query{Kind: c.kind, Name: c.name, Adopted: true, Condition: true})
+				found, err := b.Admin.Lookup(t.Context(), volumeapi.Query{Kind: c.kind, Name: c.name, Adopted: true, Condition: true})
 				must(t, err)
 				switch list := found.Records; {
 				case c.want == "" && len(list) == 0:
@@ -154,7 +154,7 @@ func TestACountReadsOnlyWhatHasChanged(t *testing.T) {
 			var counts volumeapi.Counts
 			n := b.calls(func() {
 				var err error
-				counts, err = b.Count(t.Context())
+				counts, err = b.Admin.Count(t.Context())
 				must(t, err)
 			}, "Objects.Read")
 			if counts.Volumes[b.driver] != volumes || n != reads {
@@ -180,7 +180,7 @@ func TestTheOrphanSearchOpensOnlyImagesWithSnapshots(t *testing.T) {
 	b.makeMany(t, 10)
 	b.snapshot(t, "s", b.make(t, "v"))
 	if n := b.calls(func() {
-		found, err := b.Orphans(t.Context())
+		found, err := b.Orphans.Orphans(t.Context())
 		if err != nil || len(found.Orphans) > 0 {
 			t.Errorf("%+v, %v", found, err)
 		}

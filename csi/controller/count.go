@@ -113,7 +113,7 @@ func (o observedObjects) RemoveLocked(ctx context.Context, name string, lease ce
 
 // Count counts the volumes that ListVolumes would list, and the encrypted volumes and snapshots. If ctx is done first, the records that
 // were read stay cached, so that repeated calls finish on a slow cluster too.
-func (s *Server) Count(ctx context.Context) (volumeapi.Counts, error) {
+func (s *Admin) Count(ctx context.Context) (volumeapi.Counts, error) {
 	driver := s.Backend.Driver()
 	counts := volumeapi.Counts{Volumes: map[storage.Driver]int{driver: 0}, Encrypted: map[string]int{}}
 	s.tally.counting.Lock()
@@ -132,7 +132,7 @@ func (s *Server) Count(ctx context.Context) (volumeapi.Counts, error) {
 	return counts, err
 }
 
-func (s *Server) countKind(ctx context.Context, site clustermap.Site, kind string, into volumeapi.Counts) error {
+func (s *Admin) countKind(ctx context.Context, site clustermap.Site, kind string, into volumeapi.Counts) error {
 	add := func(e tallyEntry, listed bool) {
 		if e.counted && listed && kind == record.KindVolume {
 			into.Volumes[s.Backend.Driver()]++

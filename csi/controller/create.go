@@ -43,7 +43,7 @@ func (s *Server) createVolume(ctx context.Context, request *csi.CreateVolumeRequ
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
 	r, err := keylock.Do(ctx, s.flights, key, func(ctx context.Context) (*record.Record, error) {
-		return retryWithNewCaps(ctx, s, cluster, request.GetSecrets(), func(site clustermap.Site) (*record.Record, error) {
+		return retryWithNewCaps(ctx, s.catalog, cluster, request.GetSecrets(), func(site clustermap.Site) (*record.Record, error) {
 			attempt := *fresh
 			attempt.Incarnation = newIncarnation()
 			return s.create(ctx, site, key, &attempt, request.GetCapacityRange())
@@ -64,7 +64,7 @@ func (s *Server) freshRecord(request *csi.CreateVolumeRequest) (*record.Record, 
 	if err != nil {
 		return nil, "", err
 	}
-	origin, err := s.originOf(request.GetVolumeContentSource())
+	origin, err := s.origins.originOf(request.GetVolumeContentSource())
 	if err != nil {
 		return nil, "", err
 	}
@@ -183,7 +183,7 @@ func (s *Server) create(
 	}
 	if held.Record.State == record.Deleting {
 		// A deletion was interrupted and never retried: finish it, then start over.
-		err := held.Outcome(s.finishDelete(work, site, held))
+		err := held.Outcome(s.Cleaner.finishDelete(work, site, held))
 		held.Release(ctx)
 		if err != nil {
 			return nil, err
@@ -200,11 +200,11 @@ func (s *Server) create(
 		return held.Record, nil
 	}
 	if err := held.Outcome(s.finishCreate(work, site, held)); err != nil {
-		s.recheckCreation(ctx, site, key, held)
-		return nil, s.explainMissingSource(ctx, site, fresh.Origin, err)
+		s.Cleaner.recheckCreation(ctx, site, key, held)
+		return nil, s.origins.explainMissingSource(ctx, site, fresh.Origin, err)
 	}
 	if held.Record.Flatten {
-		s.flattener.enqueue(site, key)
+		s.Cleaner.flattener.enqueue(site, key)
 	}
 	s.log(held.Record).Info("volume created")
 	return held.Record, nil
@@ -213,7 +213,7 @@ func (s *Server) create(
 // plan completes the record of a new volume.
 func (s *Server) plan(ctx context.Context, site clustermap.Site, fresh *record.Record, requested *csi.CapacityRange) error {
 	if fresh.Origin != nil {
-		if err := s.resolve(ctx, site, fresh, requested); err != nil {
+		if err := s.origins.resolve(ctx, site, fresh, requested); err != nil {
 			return err
 		}
 	}
@@ -283,7 +283,7 @@ func finalIfExhausted(err error) error {
 func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	var err error
 	if held.Record.ReadOnly {
-		err = s.addSnapshotUser(ctx, site, held.Record)
+		err = s.origins.addSnapshotUser(ctx, site, held.Record)
 	}
 	if err == nil {
 		err = s.build(ctx, site, held)
@@ -296,7 +296,7 @@ func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *r
 	if isTransient(err) {
 		return err
 	}
-	if undo := s.finishDelete(ctx, site, held); undo != nil {
+	if undo := s.Cleaner.finishDelete(ctx, site, held); undo != nil {
 		// Return a transient error so that the caller retries. Otherwise the partly created volume would never be removed.
 		return fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
@@ -307,9 +307,9 @@ func (s *Server) finishCreate(ctx context.Context, site clustermap.Site, held *r
 // incarnation. It saves the new incarnation first. That write fails if the lease was lost, so a controller without the lease cannot remove
 // anything.
 func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.Held) error {
-	hasSource, err := s.addReader(ctx, site, held.Record)
+	hasSource, err := s.origins.addReader(ctx, site, held.Record)
 	if err == nil {
-		err = s.discard(ctx, site, held.Record)
+		err = s.Cleaner.discard(ctx, site, held.Record)
 	}
 	// A snapshot of a volume that is being deleted could move to the trash with it.
 	isSourceGone := held.Record.CopiesFiles() && !hasSource && held.Record.Origin.Kind == record.KindVolume
@@ -333,7 +333,7 @@ func (s *Server) build(ctx context.Context, site clustermap.Site, held *record.H
 	if err := held.Save(ctx); err != nil {
 		return err
 	}
-	if err := s.discard(ctx, site, held.Record); err != nil {
+	if err := s.Cleaner.discard(ctx, site, held.Record); err != nil {
 		return err
 	}
 	return s.callCreate(ctx, site, held.Record)
@@ -350,7 +350,7 @@ func (s *Server) callCreate(ctx context.Context, site clustermap.Site, r *record
 }
 
 // discard removes the remains of abandoned incarnations.
-func (s *Server) discard(ctx context.Context, site clustermap.Site, r *record.Record) error {
+func (s *Cleaner) discard(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	for _, incarnation := range r.Abandoned {
 		old := *r
 		old.Incarnation, old.Unmade = incarnation, true

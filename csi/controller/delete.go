@@ -28,7 +28,7 @@ func (s *Server) DeleteVolume(ctx context.Context, request *csi.DeleteVolumeRequ
 		return nil, err
 	}
 	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeResponse, error) {
-		return retryWithNewCaps(ctx, s, h.Cluster, request.GetSecrets(), func(site clustermap.Site) (*csi.DeleteVolumeResponse, error) {
+		return retryWithNewCaps(ctx, s.catalog, h.Cluster, request.GetSecrets(), func(site clustermap.Site) (*csi.DeleteVolumeResponse, error) {
 			return &csi.DeleteVolumeResponse{}, s.deleteVolume(ctx, site, h)
 		})
 	})
@@ -50,10 +50,10 @@ func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volum
 		return fault.New(fault.Busy, "volume %q is published to %v: unpublish it there first%s",
 			held.Record.Name, nodes, unpublishAdvice(held.Record, nodes[0]))
 	}
-	if err := checkUnused(work, s, site, held.Record); err != nil {
+	if err := checkUnused(work, s.catalog, site, held.Record); err != nil {
 		return err
 	}
-	if err := s.finishDelete(work, site, held); err != nil {
+	if err := s.Cleaner.finishDelete(work, site, held); err != nil {
 		return held.Outcome(err)
 	}
 	s.log(held.Record).Info("volume deleted")
@@ -61,7 +61,7 @@ func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volum
 }
 
 // finishDelete removes a volume, whatever its state, and then removes its record.
-func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (s *Cleaner) finishDelete(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	before := held.Record.State
 	if before != record.Deleting {
 		held.Record.State, held.Record.Unmade = record.Deleting, before == record.Creating
@@ -85,7 +85,7 @@ func (s *Server) finishDelete(ctx context.Context, site clustermap.Site, held *r
 		err = nil
 	}
 	if err == nil && held.Record.ReadOnly {
-		err = s.removeSnapshotUser(ctx, site, held.Record)
+		err = s.origins.removeSnapshotUser(ctx, site, held.Record)
 	}
 	if err != nil {
 		return err

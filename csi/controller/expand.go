@@ -22,7 +22,7 @@ func (s *Server) ControllerExpandVolume(
 	if request.GetCapacityRange().GetRequiredBytes() == 0 && request.GetCapacityRange().GetLimitBytes() == 0 {
 		return nil, fault.New(fault.Invalid, "capacity range is missing")
 	}
-	return edit(ctx, s, h, request.GetSecrets(),
+	return edit(ctx, s.catalog, h, request.GetSecrets(),
 		func(ctx context.Context, site clustermap.Site, held *record.Held) (*csi.ControllerExpandVolumeResponse, error) {
 			r := held.Record
 			if err := refuseStandby(r); err != nil {
@@ -50,7 +50,7 @@ func (s *Server) ControllerExpandVolume(
 			}
 			if err != nil {
 				if r.Driver == storage.CephFS { // only CephFS needs this: a delayed resize never shrinks an RBD image
-					s.recheckExpansion(ctx, site, h.NameHash, held)
+					s.Cleaner.recheckExpansion(ctx, site, h.NameHash, held)
 				}
 				return nil, err
 			}

@@ -4,6 +4,6 @@ import "context"
 
 // Tidy runs Clean's background tasks once, in sequence.
 func (s *Server) Tidy(ctx context.Context) {
-	s.tidy(ctx)
-	s.flattenNext(ctx)
+	s.Cleaner.tidy(ctx)
+	s.Cleaner.flattenNext(ctx)
 }

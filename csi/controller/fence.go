@@ -24,7 +24,7 @@ type FenceObserver interface {
 	Fenced(driver storage.Driver, lifted bool)
 }
 
-func (s *Server) countFence(lifted bool) {
+func (s *Fencer) countFence(lifted bool) {
 	if s.Fences != nil {
 		s.Fences.Fenced(s.Backend.Driver(), lifted)
 	}
@@ -35,7 +35,7 @@ func (s *Server) countFence(lifted bool) {
 // If the node has unstaged the volume, it has no note (see package fence), and there is nothing to do. Otherwise fenceNode blocklists all
 // clients in the note, even if they do not watch the image. A disconnected machine loses its watch after 30 s, but restores it when it
 // reconnects.
-func (s *Server) fenceNode(ctx context.Context, site clustermap.Site, held *record.Held, h volumeid.Handle, node storage.NodeID) error {
+func (s *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *record.Held, h volumeid.Handle, node storage.NodeID) error {
 	notes, name := site.Entry.Notes(site.Cluster), fence.Name(node, h.String())
 	for {
 		note, err := notes.Read(ctx, name)
@@ -69,7 +69,7 @@ func (s *Server) fenceNode(ctx context.Context, site clustermap.Site, held *reco
 }
 
 // recordFence records the clients to be fenced: first in the fence object, where SweepFences finds them, and then in the volume's record.
-func (s *Server) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
+func (s *Fencer) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
 	fences := site.Entry.Fences(site.Cluster)
 	old, err := fences.Read(ctx, name)
 	if err != nil {
@@ -90,7 +90,7 @@ func (s *Server) recordFence(ctx context.Context, site clustermap.Site, held *re
 }
 
 // blocklistClients blocklists the clients of the record's fence, and returns when the cluster rejects all their writes.
-func (s *Server) blocklistClients(ctx context.Context, site clustermap.Site, r *record.Record, node storage.NodeID) error {
+func (s *Fencer) blocklistClients(ctx context.Context, site clustermap.Site, r *record.Record, node storage.NodeID) error {
 	f := r.Fences[node]
 	for _, client := range f.Clients {
 		if err := site.Cluster.Fence(ctx, client, fence.Lasting); err != nil {
@@ -107,7 +107,7 @@ func (s *Server) blocklistClients(ctx context.Context, site clustermap.Site, r *
 
 // barrier waits until the OSDs of an image's pools know of a fence. CephFS needs no barrier: the MDS passes a fenced client's capabilities
 // only to clients that have the OSD map with the fence.
-func (s *Server) barrier(ctx context.Context, site clustermap.Site, r *record.Record) error {
+func (s *Fencer) barrier(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	if s.Backend.Driver() != storage.RBD {
 		return nil
 	}
@@ -156,7 +156,7 @@ func nodeConfirmed(
 
 // forget removes a node's note if the node has released the volume and the volume's record is gone. The note is no longer needed, because a
 // late stage call cannot succeed without the record.
-func (s *Server) forget(ctx context.Context, site clustermap.Site, h volumeid.Handle, node storage.NodeID) error {
+func (s *Fencer) forget(ctx context.Context, site clustermap.Site, h volumeid.Handle, node storage.NodeID) error {
 	if _, err := s.store(site).Read(ctx, h.NameHash); !errors.Is(err, fault.NotFound) {
 		return err
 	}
@@ -173,7 +173,7 @@ func (s *Server) forget(ctx context.Context, site clustermap.Site, h volumeid.Ha
 
 // lift removes a fence if the node has confirmed that the fenced clients are gone. It returns false if the node has not confirmed that yet.
 // The record is nil if the volume no longer exists.
-func (s *Server) lift(ctx context.Context, site clustermap.Site, held *record.Held, node storage.NodeID, volume string) (bool, error) {
+func (s *Fencer) lift(ctx context.Context, site clustermap.Site, held *record.Held, node storage.NodeID, volume string) (bool, error) {
 	fences := site.Entry.Fences(site.Cluster)
 	stored, err := fences.Read(ctx, fence.Name(node, volume))
 	if err != nil {
@@ -216,7 +216,7 @@ func (s *Server) lift(ctx context.Context, site clustermap.Site, held *record.He
 const fenceSweepInterval = 10 * time.Second
 
 // WatchFences lifts the fences of nodes that have returned, until ctx is done.
-func (s *Server) WatchFences(ctx context.Context) error {
+func (s *Fencer) WatchFences(ctx context.Context) error {
 	ticker := time.NewTicker(fenceSweepInterval)
 	defer ticker.Stop()
 	for {
@@ -232,7 +232,7 @@ func (s *Server) WatchFences(ctx context.Context) error {
 }
 
 // SweepFences checks the fences of all clusters once, with the service's own credentials.
-func (s *Server) SweepFences(ctx context.Context) error {
+func (s *Fencer) SweepFences(ctx context.Context) error {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
 		return err
@@ -258,7 +258,7 @@ func (s *Server) SweepFences(ctx context.Context) error {
 
 // sweepFence checks one fence. If the volume exists, it renews the fence until the node confirms that the fenced clients are gone. If the
 // volume was deleted, it removes the fence when the blocklist entries expire.
-func (s *Server) sweepFence(ctx context.Context, site clustermap.Site, h volumeid.Handle, f *fence.Stored[fence.Fence]) error {
+func (s *Fencer) sweepFence(ctx context.Context, site clustermap.Site, h volumeid.Handle, f *fence.Stored[fence.Fence]) error {
 	node := f.Value.Node
 	age := s.Now().Sub(f.Value.Since)
 	// There is rarely anything to do, so check before locking the record.
@@ -268,7 +268,7 @@ func (s *Server) sweepFence(ctx context.Context, site clustermap.Site, h volumei
 	if other, err := s.isOtherDriver(ctx, site, h); err != nil || other {
 		return err
 	}
-	_, err := edit(ctx, s, h, nil, func(ctx context.Context, site clustermap.Site, held *record.Held) (bool, error) {
+	_, err := edit(ctx, s.catalog, h, nil, func(ctx context.Context, site clustermap.Site, held *record.Held) (bool, error) {
 		lifted, err := s.lift(ctx, site, held, node, h.String())
 		if err != nil {
 			return false, err
@@ -298,7 +298,7 @@ func (s *Server) sweepFence(ctx context.Context, site clustermap.Site, h volumei
 
 // isOtherDriver reports whether a volume belongs to the other driver, which sweeps the same fences. A ceph-csi handle does not name the
 // driver, so the volume's record decides. A fenced volume always has a record until it is deleted.
-func (s *Server) isOtherDriver(ctx context.Context, site clustermap.Site, h volumeid.Handle) (bool, error) {
+func (s *Fencer) isOtherDriver(ctx context.Context, site clustermap.Site, h volumeid.Handle) (bool, error) {
 	if h.Foreign.IsZero() {
 		return false, nil
 	}

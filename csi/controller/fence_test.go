@@ -107,12 +107,12 @@ func TestANodeThatKeepsAVolumeIsFencedBeforeAnotherGetsIt(t *testing.T) {
 		must(t, b.publishTo(t, id, "hf1:b"))
 
 		// While the node does not respond, its clients stay on the blocklist.
-		must(t, b.SweepFences(t.Context()))
+		must(t, b.Fencer.SweepFences(t.Context()))
 		if len(b.fake.Fenced()) != 2 {
 			t.Fatalf("on the blocklist: %v", b.fake.Fenced())
 		}
 		b.forget(t, id, "hf1:a")
-		must(t, b.SweepFences(t.Context()))
+		must(t, b.Fencer.SweepFences(t.Context()))
 		if c := b.condition(t, id); len(b.fake.Fenced()) != 0 || strings.Contains(c, "fenced") {
 			t.Errorf("on the blocklist: %v, condition %s", b.fake.Fenced(), c)
 		}
@@ -211,14 +211,14 @@ func TestAFenceThatWasCutOffIsFinished(t *testing.T) {
 		}
 		next := b.another(t)
 		wantClass(t, next.publishTo(t, id, "hf1:b"), fault.Precondition)
-		must(t, next.SweepFences(t.Context()))
+		must(t, next.Fencer.SweepFences(t.Context()))
 		must(t, next.unpublishFrom(t, id, "hf1:a"))
 		if got := b.fake.Fenced(); !slices.Equal(got, []ceph.ClientAddress{"10.0.0.1:0/7"}) {
 			t.Fatalf("cut off at step %d: on the blocklist is %v", at, got)
 		}
 		must(t, next.publishTo(t, id, "hf1:b"))
 		b.forget(t, id, "hf1:a")
-		must(t, next.SweepFences(t.Context()))
+		must(t, next.Fencer.SweepFences(t.Context()))
 		if c := next.condition(t, id); len(b.fake.Fenced()) != 0 || strings.Contains(c, "fenced") {
 			t.Fatalf("cut off at step %d: %v, %s", at, b.fake.Fenced(), c)
 		}
@@ -270,7 +270,7 @@ func TestAFencedNodeGetsTheVolumeAgain(t *testing.T) {
 			t.Error("let back before it had answered")
 		}
 		b.note(t, id, "hf1:a", "10.0.0.1:0/8") // the node has reattached the volume
-		must(t, b.SweepFences(t.Context()))
+		must(t, b.Fencer.SweepFences(t.Context()))
 		if c := b.condition(t, id); len(b.fake.Fenced()) != 0 || strings.Contains(c, "fenced") {
 			t.Errorf("on the blocklist: %v, condition %s", b.fake.Fenced(), c)
 		}
@@ -290,12 +290,12 @@ func TestADeletedVolumeStaysClosedToItsFencedNode(t *testing.T) {
 		b.note(t, id, "hf1:a", "10.0.0.1:0/7")
 		must(t, b.unpublishFrom(t, id, "hf1:a"))
 		must(t, b.remove(t, id))
-		must(t, b.SweepFences(t.Context()))
+		must(t, b.Fencer.SweepFences(t.Context()))
 		if len(b.fake.Fenced()) != 1 {
 			t.Error("let back with the volume gone, where it would write what nobody removes")
 		}
 		b.letGo(t, id, "hf1:a")
-		must(t, b.SweepFences(t.Context()))
+		must(t, b.Fencer.SweepFences(t.Context()))
 		fences := mustList(t, b.fake.Connect().Notes(fence.Pool, fence.FencesIn).List)
 		notes := mustList(t, b.fake.Connect().Notes(fence.Pool, fence.NotesIn).List)
 		if len(b.fake.Fenced()) != 0 || len(fences) != 0 || len(notes) != 0 {

@@ -73,7 +73,7 @@ func (f *flattener) progress(key string) (done, total uint64) {
 }
 
 // flattenClones flattens queued clones until ctx is done.
-func (s *Server) flattenClones(ctx context.Context) error {
+func (s *Cleaner) flattenClones(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -85,7 +85,7 @@ func (s *Server) flattenClones(ctx context.Context) error {
 }
 
 // flattenNext flattens one queued clone.
-func (s *Server) flattenNext(ctx context.Context) {
+func (s *Cleaner) flattenNext(ctx context.Context) {
 	site, key, ok := s.flattener.dequeue()
 	if !ok {
 		return
@@ -100,7 +100,7 @@ func (s *Server) flattenNext(ctx context.Context) {
 
 // flattenVolume flattens a clone and updates its record. It holds the lease only for the update, so other calls for the volume need not
 // wait.
-func (s *Server) flattenVolume(ctx context.Context, site clustermap.Site, key string) error {
+func (s *Cleaner) flattenVolume(ctx context.Context, site clustermap.Site, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
 	r, err := s.store(site).Read(ctx, key)

@@ -22,13 +22,11 @@ import (
 // GroupSnapshots implements csi.GroupControllerServer: snapshots of several volumes at one point in time.
 type GroupSnapshots struct {
 	csi.UnimplementedGroupControllerServer
-	server *Server
+	*catalog
+	cleaner *Cleaner
 }
 
 var _ csi.GroupControllerServer = (*GroupSnapshots)(nil)
-
-// GroupSnapshots returns the service.
-func (s *Server) GroupSnapshots() *GroupSnapshots { return &GroupSnapshots{server: s} }
 
 // capabilityTimeout is the timeout for querying the clusters' capabilities.
 const capabilityTimeout = 10 * time.Second
@@ -38,14 +36,14 @@ const capabilityTimeout = 10 * time.Second
 func (g *GroupSnapshots) Possible(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, capabilityTimeout)
 	defer cancel()
-	clusters, err := g.server.Clusters.Clusters()
+	clusters, err := g.Clusters.Clusters()
 	if err != nil {
 		return true
 	}
 	return slices.ContainsFunc(clusters, func(c clustermap.Cluster) bool {
-		site, err := g.server.connect(ctx, c.ID, nil)
+		site, err := g.connect(ctx, c.ID, nil)
 		if err == nil {
-			err = g.server.Backend.CanSnapshotTogether(ctx, site)
+			err = g.Backend.CanSnapshotTogether(ctx, site)
 		}
 		return !errors.Is(err, fault.Unsupported)
 	})
@@ -74,18 +72,17 @@ type groupRecords struct {
 func (g *GroupSnapshots) CreateVolumeGroupSnapshot(
 	ctx context.Context, request *csi.CreateVolumeGroupSnapshotRequest,
 ) (*csi.CreateVolumeGroupSnapshotResponse, error) {
-	s := g.server
-	fresh, cluster, err := s.freshGroup(request)
+	fresh, cluster, err := g.freshGroup(request)
 	if err != nil {
 		return nil, err
 	}
 	key := volumeid.Hash(fresh.Driver, fresh.Kind, fresh.Name)
-	taken, err := keylock.Do(ctx, s.flights, key, func(ctx context.Context) (groupRecords, error) {
-		site, err := s.connect(ctx, cluster, request.GetSecrets())
+	taken, err := keylock.Do(ctx, g.flights, key, func(ctx context.Context) (groupRecords, error) {
+		site, err := g.connect(ctx, cluster, request.GetSecrets())
 		if err != nil {
 			return groupRecords{}, err
 		}
-		return s.takeGroup(ctx, site, key, fresh)
+		return g.takeGroup(ctx, site, key, fresh)
 	})
 	if err != nil {
 		return nil, err
@@ -94,14 +91,14 @@ func (g *GroupSnapshots) CreateVolumeGroupSnapshot(
 }
 
 // freshGroup validates the request. It returns a new record for the requested group, and the cluster that the group's volumes are in.
-func (s *Server) freshGroup(request *csi.CreateVolumeGroupSnapshotRequest) (*record.Record, storage.ClusterID, error) {
+func (g *GroupSnapshots) freshGroup(request *csi.CreateVolumeGroupSnapshotRequest) (*record.Record, storage.ClusterID, error) {
 	if err := checkName(request.GetName()); err != nil {
 		return nil, "", err
 	}
 	if len(request.GetSourceVolumeIds()) == 0 {
 		return nil, "", fault.New(fault.Invalid, "source_volume_ids is empty: specify at least one volume")
 	}
-	volumes, err := s.distinct(request.GetSourceVolumeIds())
+	volumes, err := g.distinct(request.GetSourceVolumeIds())
 	if err != nil {
 		return nil, "", err
 	}
@@ -120,18 +117,18 @@ func (s *Server) freshGroup(request *csi.CreateVolumeGroupSnapshotRequest) (*rec
 		return nil, "", err
 	}
 	return &record.Record{
-		Version: 1, Kind: record.KindGroup, Driver: s.Backend.Driver(), Name: request.GetName(),
+		Version: 1, Kind: record.KindGroup, Driver: g.Backend.Driver(), Name: request.GetName(),
 		Incarnation: newIncarnation(), State: record.Creating, PoolID: first.Pool,
-		Parameters: parameters, Owner: owner, Created: s.Now().UTC(), Members: members,
+		Parameters: parameters, Owner: owner, Created: g.Now().UTC(), Members: members,
 	}, first.Cluster, nil
 }
 
 // distinct returns one handle per volume, sorted by record key, which is the order in which leases must be taken. Sorting by ID would not
 // work, because a ceph-csi volume has a different ID for each alias of its cluster.
-func (s *Server) distinct(ids []string) ([]volumeid.Handle, error) {
+func (g *GroupSnapshots) distinct(ids []string) ([]volumeid.Handle, error) {
 	var volumes []volumeid.Handle
 	for _, id := range ids {
-		h, err := s.handle(id)
+		h, err := g.handle(id)
 		if err != nil {
 			return nil, err
 		}
@@ -161,16 +158,15 @@ func groupSnapshotOf(taken groupRecords, cluster storage.ClusterID) *csi.VolumeG
 func (g *GroupSnapshots) GetVolumeGroupSnapshot(
 	ctx context.Context, request *csi.GetVolumeGroupSnapshotRequest,
 ) (*csi.GetVolumeGroupSnapshotResponse, error) {
-	s := g.server
-	h, err := s.handle(request.GetGroupSnapshotId())
+	h, err := g.handle(request.GetGroupSnapshotId())
 	if err != nil {
 		return nil, err
 	}
-	site, err := s.connect(ctx, h.Cluster, request.GetSecrets())
+	site, err := g.connect(ctx, h.Cluster, request.GetSecrets())
 	if err != nil {
 		return nil, err
 	}
-	group, err := s.groups(site).Read(ctx, h.NameHash)
+	group, err := g.groups(site).Read(ctx, h.NameHash)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +179,7 @@ func (g *GroupSnapshots) GetVolumeGroupSnapshot(
 	if err := sameMembers(group, request.GetSnapshotIds()); err != nil {
 		return nil, err
 	}
-	members, err := s.members(ctx, site, group)
+	members, err := g.members(ctx, site, group)
 	if err != nil {
 		return nil, err
 	}
@@ -209,20 +205,20 @@ func sameMembers(group *record.Record, ids []string) error {
 func (g *GroupSnapshots) DeleteVolumeGroupSnapshot(
 	ctx context.Context, request *csi.DeleteVolumeGroupSnapshotRequest,
 ) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
-	s, done := g.server, &csi.DeleteVolumeGroupSnapshotResponse{}
-	h, err := s.handle(request.GetGroupSnapshotId())
+	done := &csi.DeleteVolumeGroupSnapshotResponse{}
+	h, err := g.handle(request.GetGroupSnapshotId())
 	if errors.Is(err, fault.NotFound) {
 		return done, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
-		site, err := s.connect(ctx, h.Cluster, request.GetSecrets())
+	return keylock.Do(ctx, g.flights, h.NameHash, func(ctx context.Context) (*csi.DeleteVolumeGroupSnapshotResponse, error) {
+		site, err := g.connect(ctx, h.Cluster, request.GetSecrets())
 		if err != nil {
 			return nil, err
 		}
-		work, held, err := s.groups(site).Hold(ctx, h.NameHash)
+		work, held, err := g.groups(site).Hold(ctx, h.NameHash)
 		if errors.Is(err, fault.NotFound) {
 			return done, nil
 		}
@@ -236,10 +232,10 @@ func (g *GroupSnapshots) DeleteVolumeGroupSnapshot(
 		if err := sameMembers(held.Record, request.GetSnapshotIds()); err != nil {
 			return nil, err
 		}
-		if err := s.dropGroup(work, site, held); err != nil {
+		if err := g.cleaner.dropGroup(work, site, held); err != nil {
 			return nil, held.Outcome(err)
 		}
-		s.log(held.Record).Info("group snapshot deleted", "snapshots", len(held.Record.Members))
+		g.log(held.Record).Info("group snapshot deleted", "snapshots", len(held.Record.Members))
 		return done, nil
 	})
 }

@@ -20,8 +20,8 @@ import (
 // deadlock between two groups that share volumes.
 
 // takeGroup leases the record and brings the group to Ready.
-func (s *Server) takeGroup(ctx context.Context, site clustermap.Site, key string, fresh *record.Record) (groupRecords, error) {
-	work, held, existing, err := createRecord(ctx, s.groups(site), key, fresh, func() error { return s.describeGroup(ctx, site, fresh) })
+func (g *GroupSnapshots) takeGroup(ctx context.Context, site clustermap.Site, key string, fresh *record.Record) (groupRecords, error) {
+	work, held, existing, err := createRecord(ctx, g.groups(site), key, fresh, func() error { return g.describeGroup(ctx, site, fresh) })
 	if err != nil {
 		return groupRecords{}, finalIfExhausted(err)
 	}
@@ -33,22 +33,22 @@ func (s *Server) takeGroup(ctx context.Context, site clustermap.Site, key string
 		return groupRecords{}, err
 	}
 	if existing.State == record.Ready {
-		members, err := s.members(ctx, site, existing)
+		members, err := g.members(ctx, site, existing)
 		return groupRecords{existing, members}, err
 	}
 	if existing.Resumed {
-		if err := s.dropGroup(work, site, held); err != nil {
+		if err := g.cleaner.dropGroup(work, site, held); err != nil {
 			return groupRecords{}, held.Outcome(err)
 		}
 		fresh.Incarnation = newIncarnation() // see the same step in Server.create
-		return s.takeGroup(ctx, site, key, fresh)
+		return g.takeGroup(ctx, site, key, fresh)
 	}
-	members, err := s.finishGroup(work, site, held)
+	members, err := g.finishGroup(work, site, held)
 	if err != nil {
-		s.recheckGroup(ctx, site, key, held, members)
+		g.recheckGroup(ctx, site, key, held, members)
 		return groupRecords{}, held.Outcome(err)
 	}
-	s.log(held.Record).Info("group snapshot taken", "snapshots", len(members))
+	g.log(held.Record).Info("group snapshot taken", "snapshots", len(members))
 	return groupRecords{held.Record, members}, nil
 }
 
@@ -63,12 +63,12 @@ func sameVolumes(have, want *record.Record) error {
 
 // describeGroup completes a group's record from its volumes' records. It assigns the snapshots' handles in advance, so that the snapshots
 // can always be found from the group's record.
-func (s *Server) describeGroup(ctx context.Context, site clustermap.Site, fresh *record.Record) error {
-	if err := s.Backend.CanSnapshotTogether(ctx, site); err != nil {
+func (g *GroupSnapshots) describeGroup(ctx context.Context, site clustermap.Site, fresh *record.Record) error {
+	if err := g.Backend.CanSnapshotTogether(ctx, site); err != nil {
 		return err
 	}
 	for i := range fresh.Members {
-		m, err := s.freshMember(ctx, site, fresh, i)
+		m, err := g.freshMember(ctx, site, fresh, i)
 		if err != nil {
 			return err
 		}
@@ -83,13 +83,13 @@ func (s *Server) describeGroup(ctx context.Context, site clustermap.Site, fresh 
 
 // freshMember builds the record for one of the group's snapshots before that snapshot is taken. The snapshot's name includes the group's
 // incarnation, so that a controller that lost the group's lease cannot occupy a name that the next incarnation needs.
-func (s *Server) freshMember(ctx context.Context, site clustermap.Site, group *record.Record, i int) (*record.Record, error) {
+func (g *GroupSnapshots) freshMember(ctx context.Context, site clustermap.Site, group *record.Record, i int) (*record.Record, error) {
 	volume := group.Members[i].Volume
-	source, err := s.handle(volume)
+	source, err := g.handle(volume)
 	if err != nil {
 		return nil, err
 	}
-	named, err := s.readRecord(ctx, site, record.KindVolume, source)
+	named, err := g.readRecord(ctx, site, record.KindVolume, source)
 	if err != nil {
 		return nil, err
 	}
@@ -99,12 +99,12 @@ func (s *Server) freshMember(ctx context.Context, site clustermap.Site, group *r
 		PoolID: source.Pool, Parameters: group.Parameters, Owner: group.Owner, Created: group.Created,
 		Origin: &record.Origin{Kind: record.KindVolume, Handle: volume, Volume: volume}, GroupSnapshot: group.Handle(site.Entry.ID).String(),
 	}
-	return m, s.describeSnapshot(ctx, site, m, source)
+	return m, g.describeSnapshot(ctx, site, m, source)
 }
 
 // finishGroup takes the group's snapshots, and removes them again after an error. It returns the snapshots that were started.
-func (s *Server) finishGroup(ctx context.Context, site clustermap.Site, held *record.Held) ([]*record.Record, error) {
-	members, err := s.takeMembers(ctx, site, held.Record)
+func (g *GroupSnapshots) finishGroup(ctx context.Context, site clustermap.Site, held *record.Held) ([]*record.Record, error) {
+	members, err := g.takeMembers(ctx, site, held.Record)
 	if err == nil {
 		held.Record.State = record.Ready
 		return members, held.Finish(ctx)
@@ -112,7 +112,7 @@ func (s *Server) finishGroup(ctx context.Context, site clustermap.Site, held *re
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return members, err // librados may still be working, so leave the cleanup to the next call
 	}
-	if undo := s.dropGroup(ctx, site, held); undo != nil {
+	if undo := g.cleaner.dropGroup(ctx, site, held); undo != nil {
 		return members, fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
 	return members, finalIfExhausted(err)
@@ -120,19 +120,19 @@ func (s *Server) finishGroup(ctx context.Context, site clustermap.Site, held *re
 
 // recheckGroup is like recheckCreation, but for a group and its snapshots. A delayed Ceph call (see latecalls.go) may have taken the
 // snapshots after their records were removed.
-func (s *Server) recheckGroup(ctx context.Context, site clustermap.Site, key string, held *record.Held, members []*record.Record) {
+func (g *GroupSnapshots) recheckGroup(ctx context.Context, site clustermap.Site, key string, held *record.Held, members []*record.Record) {
 	if held.Ended() {
 		return
 	}
-	s.recheckCreation(ctx, site, key, held)
+	g.cleaner.recheckCreation(ctx, site, key, held)
 	for _, m := range members {
-		s.janitor.addLateCreate(site, creation{key: m.Handle(site.Entry.ID).NameHash, record: *m, entry: site.Entry})
+		g.janitor.addLateCreate(site, creation{key: m.Handle(site.Entry.ID).NameHash, record: *m, entry: site.Entry})
 	}
 }
 
 // takeMembers creates the snapshots' records, and takes the snapshots while holding the volumes' leases. On error, it returns the snapshots
 // that it had started.
-func (s *Server) takeMembers(ctx context.Context, site clustermap.Site, group *record.Record) (members []*record.Record, err error) {
+func (g *GroupSnapshots) takeMembers(ctx context.Context, site clustermap.Site, group *record.Record) (members []*record.Record, err error) {
 	work := ctx
 	var all []*record.Held
 	defer func() {
@@ -145,19 +145,19 @@ func (s *Server) takeMembers(ctx context.Context, site clustermap.Site, group *r
 		if err != nil {
 			return members, err
 		}
-		fresh, err := s.freshMember(work, site, group, i)
+		fresh, err := g.freshMember(work, site, group, i)
 		if err != nil {
 			return members, err
 		}
 		fresh.Incarnation = h.Incarnation
 		var held *record.Held
-		if work, held, err = s.snapshots(site).Create(work, h.NameHash, fresh); err != nil {
+		if work, held, err = g.snapshots(site).Create(work, h.NameHash, fresh); err != nil {
 			return members, err
 		}
 		all, members = append(all, held), append(members, held.Record)
 	}
-	err = s.withVolumeLeases(work, site, group.Members, func(ctx context.Context) error {
-		return s.Backend.SnapshotTogether(ctx, site, group, members)
+	err = g.withVolumeLeases(work, site, group.Members, func(ctx context.Context) error {
+		return g.Backend.SnapshotTogether(ctx, site, group, members)
 	})
 	for _, m := range all {
 		if err != nil {
@@ -170,17 +170,17 @@ func (s *Server) takeMembers(ctx context.Context, site clustermap.Site, group *r
 }
 
 // withVolumeLeases runs work under the leases of all the members' volumes.
-func (s *Server) withVolumeLeases(
+func (g *GroupSnapshots) withVolumeLeases(
 	ctx context.Context, site clustermap.Site, members []record.Member, work func(context.Context) error,
 ) error {
 	if len(members) == 0 {
 		return work(ctx)
 	}
-	h, err := s.handle(members[0].Volume)
+	h, err := g.handle(members[0].Volume)
 	if err != nil {
 		return err
 	}
-	inner, volume, err := s.leaseRecord(ctx, site, record.KindVolume, h, false)
+	inner, volume, err := g.leaseRecord(ctx, site, record.KindVolume, h, false)
 	if err != nil {
 		return err
 	}
@@ -188,18 +188,18 @@ func (s *Server) withVolumeLeases(
 	if err := checkNotMovingToTrash(volume.Record); err != nil {
 		return err
 	}
-	return volume.Outcome(s.withVolumeLeases(inner, site, members[1:], work))
+	return volume.Outcome(g.withVolumeLeases(inner, site, members[1:], work))
 }
 
 // members reads the records of a group's snapshots.
-func (s *Server) members(ctx context.Context, site clustermap.Site, group *record.Record) ([]*record.Record, error) {
+func (g *GroupSnapshots) members(ctx context.Context, site clustermap.Site, group *record.Record) ([]*record.Record, error) {
 	var list []*record.Record
 	for _, m := range group.Members {
-		h, err := s.handle(m.Snapshot)
+		h, err := g.handle(m.Snapshot)
 		if err != nil {
 			return nil, err
 		}
-		r, err := s.readRecord(ctx, site, record.KindSnapshot, h)
+		r, err := g.readRecord(ctx, site, record.KindSnapshot, h)
 		if err != nil {
 			return nil, err
 		}
@@ -209,7 +209,7 @@ func (s *Server) members(ctx context.Context, site clustermap.Site, group *recor
 }
 
 // dropGroup removes a group, whatever its state, and then removes its record.
-func (s *Server) dropGroup(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (s *Cleaner) dropGroup(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	if err := s.dropMembers(ctx, site, held.Record, held); err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (s *Server) dropGroup(ctx context.Context, site clustermap.Site, held *reco
 
 // dropMembers removes a group's snapshots and their records. The last argument is the group's leased record. The caller omits it if that
 // record is gone.
-func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *record.Record, own ...*record.Held) error {
+func (s *Cleaner) dropMembers(ctx context.Context, site clustermap.Site, group *record.Record, own ...*record.Held) error {
 	members, release, err := s.leaseMembers(ctx, site, group)
 	defer release()
 	if err != nil {
@@ -226,7 +226,7 @@ func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *r
 	}
 	var records []*record.Record
 	for _, m := range members {
-		if err := checkUnused(ctx, s, site, m.Record); err != nil {
+		if err := checkUnused(ctx, s.catalog, site, m.Record); err != nil {
 			return err
 		}
 		records = append(records, m.Record)
@@ -254,7 +254,7 @@ func (s *Server) dropMembers(ctx context.Context, site clustermap.Site, group *r
 
 // dropLost removes a snapshot whose group has no record, and the remains of that group. Such a snapshot comes from a controller that lost
 // the group's lease and then died.
-func (s *Server) dropLost(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (s *Cleaner) dropLost(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	r := held.Record
 	h, err := volumeid.Parse(r.GroupSnapshot)
 	if err != nil {
@@ -277,7 +277,7 @@ func (s *Server) dropLost(ctx context.Context, site clustermap.Site, held *recor
 }
 
 // leaseMembers leases the group's existing snapshots, until release is called.
-func (s *Server) leaseMembers(
+func (s *Cleaner) leaseMembers(
 	ctx context.Context, site clustermap.Site, group *record.Record,
 ) (members []*record.Held, release func(), err error) {
 	release = func() {

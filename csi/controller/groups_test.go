@@ -17,7 +17,7 @@ func (b *bench) group(t *testing.T, name string, volumes ...string) (*csi.Volume
 	t.Helper()
 	request := &csi.CreateVolumeGroupSnapshotRequest{Name: name, SourceVolumeIds: volumes, Secrets: secrets}
 	b.asked.groups[name] = request
-	response, err := b.GroupSnapshots().CreateVolumeGroupSnapshot(t.Context(), request)
+	response, err := b.Groups.CreateVolumeGroupSnapshot(t.Context(), request)
 	return response.GetGroupSnapshot(), err
 }
 
@@ -41,7 +41,7 @@ func (b *bench) deleteGroup(t *testing.T, created *csi.VolumeGroupSnapshot) erro
 	for _, s := range created.GetSnapshots() {
 		request.SnapshotIds = append(request.SnapshotIds, s.GetSnapshotId())
 	}
-	_, err := b.GroupSnapshots().DeleteVolumeGroupSnapshot(t.Context(), request)
+	_, err := b.Groups.DeleteVolumeGroupSnapshot(t.Context(), request)
 	return err
 }
 
@@ -65,7 +65,7 @@ func TestSnapshotsTakenTogetherOutliveTheirVolumesAndGoTogether(t *testing.T) {
 			}
 			wantClass(t, b.dropSnapshot(t, s.GetSnapshotId()), fault.Invalid)
 		}
-		found, err := b.GroupSnapshots().GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{
+		found, err := b.Groups.GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{
 			GroupSnapshotId: created.GetGroupSnapshotId(), Secrets: secrets,
 		})
 		b.must(t, err)
@@ -79,7 +79,7 @@ func TestSnapshotsTakenTogetherOutliveTheirVolumesAndGoTogether(t *testing.T) {
 		restored := b.mustCreate(t, b.copyRequest("r", storage.GiB, created.GetSnapshots()[0].GetSnapshotId(), ""))
 		b.must(t, b.deleteGroup(t, created))
 		b.must(t, b.deleteGroup(t, created))
-		_, err = b.GroupSnapshots().GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{
+		_, err = b.Groups.GetVolumeGroupSnapshot(t.Context(), &csi.GetVolumeGroupSnapshotRequest{
 			GroupSnapshotId: created.GetGroupSnapshotId(), Secrets: secrets,
 		})
 		wantClass(t, err, fault.NotFound)
@@ -107,7 +107,7 @@ func TestGroupSnapshotsThatCannotBeAreRefused(t *testing.T) {
 		}
 		_, err = b.group(t, "g", one.GetVolumeId(), two.GetVolumeId())
 		wantClass(t, err, fault.Exists)
-		_, err = b.GroupSnapshots().DeleteVolumeGroupSnapshot(t.Context(), &csi.DeleteVolumeGroupSnapshotRequest{
+		_, err = b.Groups.DeleteVolumeGroupSnapshot(t.Context(), &csi.DeleteVolumeGroupSnapshotRequest{
 			GroupSnapshotId: created.GetGroupSnapshotId(), SnapshotIds: []string{"another"}, Secrets: secrets,
 		})
 		wantClass(t, err, fault.Invalid)

@@ -45,7 +45,7 @@ func (all recordSet) lost(r *record.Record) bool {
 }
 
 // read reads the records of all kinds on a site.
-func (s *Server) read(ctx context.Context, site clustermap.Site) (recordSet, error) {
+func (s *catalog) read(ctx context.Context, site clustermap.Site) (recordSet, error) {
 	all := recordSet{involved: map[string]bool{}}
 	for _, store := range []*record.Store{s.store(site), s.snapshots(site), s.groups(site)} {
 		keys, err := store.Keys(ctx)
@@ -74,7 +74,7 @@ func (s *Server) read(ctx context.Context, site clustermap.Site) (recordSet, err
 
 // eachSite calls fn for each cluster in the cluster map, with the service's own credentials. It returns a message for each cluster that
 // failed.
-func (s *Server) eachSite(ctx context.Context, fn func(clustermap.Site) error) (problems []string, err error) {
+func (s *catalog) eachSite(ctx context.Context, fn func(clustermap.Site) error) (problems []string, err error) {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
 		return nil, err
@@ -95,11 +95,11 @@ func (s *Server) eachSite(ctx context.Context, fn func(clustermap.Site) error) (
 }
 
 // Inventory returns every record of the driver, on every cluster in the cluster map.
-func (s *Server) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
+func (s *Admin) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
 	return s.inventory(ctx, false)
 }
 
-func (s *Server) inventory(ctx context.Context, checked bool) (volumeapi.Inventory, error) {
+func (s *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Inventory, error) {
 	var found volumeapi.Inventory
 	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
 		all, err := s.read(ctx, site)
@@ -143,7 +143,7 @@ func addNames(names map[string]string, r *record.Record, cluster storage.Cluster
 }
 
 // describe converts a record to the API's type. The names parameter maps the handles of all records to their names.
-func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]string) (volumeapi.Record, error) {
+func (s *Admin) describe(ctx context.Context, k storedRecord, names map[string]string) (volumeapi.Record, error) {
 	r := k.record
 	d := volumeapi.Record{
 		Kind: r.Kind, Driver: r.Driver, Cluster: k.site.Entry.ID, Name: r.Name, ID: r.Handle(k.site.Entry.ID).String(),
@@ -183,7 +183,7 @@ func (s *Server) describe(ctx context.Context, k storedRecord, names map[string]
 }
 
 // work returns the operation in progress for a record, or nil.
-func (s *Server) work(ctx context.Context, k storedRecord) (*volumeapi.Work, error) {
+func (s *Admin) work(ctx context.Context, k storedRecord) (*volumeapi.Work, error) {
 	w := volumeapi.Work{}
 	switch r := k.record; {
 	case r.State == record.Deleting:
@@ -197,7 +197,7 @@ func (s *Server) work(ctx context.Context, k storedRecord) (*volumeapi.Work, err
 		}
 	case r.Flatten:
 		w.What = "waiting to be flattened"
-		if done, total := s.flattener.progress(k.key); total > 0 {
+		if done, total := s.cleaner.flattener.progress(k.key); total > 0 {
 			w.What = fmt.Sprintf("being flattened: %d %% done", done*100/total)
 		}
 		return &w, nil // a flatten operation holds no lease

@@ -149,14 +149,14 @@ func (j *janitor) take() []*chores {
 
 // Clean does the background work until ctx is done. It starts with the work that earlier processes left, on the clusters for which the
 // service has its own credentials.
-func (s *Server) Clean(ctx context.Context) error {
+func (s *Cleaner) Clean(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.flattenClones(ctx) })
 	group.Go(func() error { return s.runJanitor(ctx) })
 	return group.Wait()
 }
 
-func (s *Server) runJanitor(ctx context.Context) error {
+func (s *Cleaner) runJanitor(ctx context.Context) error {
 	s.findLeftoverChores(ctx)
 	ticker := time.NewTicker(choreScanInterval)
 	defer ticker.Stop()
@@ -173,14 +173,14 @@ func (s *Server) runJanitor(ctx context.Context) error {
 }
 
 // tidy does the pending background work, except flattening.
-func (s *Server) tidy(ctx context.Context) {
+func (s *Cleaner) tidy(ctx context.Context) {
 	for _, c := range s.janitor.take() {
 		s.clean(ctx, c)
 	}
 }
 
 // findLeftoverChores finds the chores that earlier processes left.
-func (s *Server) findLeftoverChores(ctx context.Context) {
+func (s *Cleaner) findLeftoverChores(ctx context.Context) {
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
 		s.Log.Error("the background cleanup cannot start", logging.KeyError, err)
@@ -207,7 +207,7 @@ func (s *Server) findLeftoverChores(ctx context.Context) {
 
 // reconnect reconnects to a site with the service's own credentials, if it has any. The connection of the original call may have been
 // blocklisted since (record.Evict).
-func (s *Server) reconnect(ctx context.Context, site clustermap.Site) clustermap.Site {
+func (s *Cleaner) reconnect(ctx context.Context, site clustermap.Site) clustermap.Site {
 	if own, err := s.connect(ctx, site.Entry.ID, nil); err == nil {
 		return own
 	}
@@ -215,7 +215,7 @@ func (s *Server) reconnect(ctx context.Context, site clustermap.Site) clustermap
 }
 
 // clean does the chores of one cluster one at a time, so that it does not starve CSI calls.
-func (s *Server) clean(ctx context.Context, c *chores) {
+func (s *Cleaner) clean(ctx context.Context, c *chores) {
 	if c.failed {
 		c.site = s.reconnect(ctx, c.site)
 	}
@@ -245,7 +245,7 @@ func (s *Server) clean(ctx context.Context, c *chores) {
 //
 // While a record exists, its image may be moving to the trash, and librbd fails if the image is removed during the move. So an image that
 // another process moved to the trash counts as deleted only once a later listing of the records shows that its record is gone.
-func (s *Server) deleted(c *chores) func(context.Context, string) (bool, error) {
+func (s *Cleaner) deleted(c *chores) func(context.Context, string) (bool, error) {
 	known := s.janitor.takeUnknownTrash(c.site.Entry.ID)
 	var recorded map[string]bool
 	return func(ctx context.Context, incarnation string) (bool, error) {
@@ -268,7 +268,7 @@ func (s *Server) deleted(c *chores) func(context.Context, string) (bool, error) 
 }
 
 // retry schedules a chore again after the pause. err is the chore's error, if it failed.
-func (s *Server) retry(site clustermap.Site, err error, query func()) {
+func (s *Cleaner) retry(site clustermap.Site, err error, query func()) {
 	time.AfterFunc(s.LookAgain, func() {
 		if err != nil {
 			s.janitor.markFailed(site)
@@ -279,7 +279,7 @@ func (s *Server) retry(site clustermap.Site, err error, query func()) {
 
 // retryOnce is like retry, but for a chore that other callers may also schedule. It keeps only one retry pending, because every failure
 // would otherwise start its own endless series of retries.
-func (s *Server) retryOnce(site clustermap.Site, err error, what string, query func()) {
+func (s *Cleaner) retryOnce(site clustermap.Site, err error, what string, query func()) {
 	what = string(site.Entry.ID) + " " + what
 	if !s.janitor.markScheduled(what) {
 		return
@@ -290,7 +290,7 @@ func (s *Server) retryOnce(site clustermap.Site, err error, what string, query f
 	})
 }
 
-func (s *Server) logChoreError(ctx context.Context, err error, what, of string) {
+func (s *Cleaner) logChoreError(ctx context.Context, err error, what, of string) {
 	if err != nil && ctx.Err() == nil {
 		s.Log.Warn("a background task failed and will be retried", logging.KeyDriver, s.Backend.Driver(), "work", what, "of", of,
 			logging.KeyError, err)
@@ -299,7 +299,7 @@ func (s *Server) logChoreError(ctx context.Context, err error, what, of string) 
 
 // incarnations returns the incarnations of all volumes that have a record, under any entry of the cluster map. An unreadable record is an
 // error, because it could belong to any incarnation.
-func (s *Server) incarnations(ctx context.Context, site clustermap.Site) (map[string]bool, error) {
+func (s *Cleaner) incarnations(ctx context.Context, site clustermap.Site) (map[string]bool, error) {
 	store := s.store(site)
 	keys, err := store.Keys(ctx)
 	if err != nil {

@@ -34,7 +34,7 @@ func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		b.must(t, b.Clean(ctx))
+		b.must(t, b.Cleaner.Clean(ctx))
 		if n := b.standing(t); n != 3 {
 			t.Errorf("%d images have a parent, want 3", n)
 		}
@@ -57,7 +57,7 @@ func TestAFlatteningThatFailsDoesNotMultiply(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
 		defer cancel()
-		b.must(t, b.Clean(ctx))
+		b.must(t, b.Cleaner.Clean(ctx))
 		if n := tries.Load(); n < 3*180 || n > 3*(180+20) {
 			t.Errorf("three clones were tried %d times in three hours", n)
 		}

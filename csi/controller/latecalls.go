@@ -51,16 +51,16 @@ func (j *janitor) addLateCreate(site clustermap.Site, c creation) {
 
 // recheckCreation schedules checks after a failed creation, unless the creation was undone under its lease. It does so for every kind of
 // error, because interference by another controller can cause any error.
-func (s *Server) recheckCreation(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
+func (s *Cleaner) recheckCreation(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
 	s.scheduleRecheck(ctx, site, held, creation{key: key, record: *held.Record})
 }
 
 // recheckExpansion is like recheckCreation, but for a failed expansion.
-func (s *Server) recheckExpansion(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
+func (s *Cleaner) recheckExpansion(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
 	s.scheduleRecheck(ctx, site, held, creation{key: key, record: *held.Record, preexisting: true})
 }
 
-func (s *Server) scheduleRecheck(ctx context.Context, site clustermap.Site, held *record.Held, c creation) {
+func (s *Cleaner) scheduleRecheck(ctx context.Context, site clustermap.Site, held *record.Held, c creation) {
 	if held.Ended() {
 		return
 	}
@@ -83,7 +83,7 @@ func (s *Server) scheduleRecheck(ctx context.Context, site clustermap.Site, held
 // A controller that lost its lease may send `fs subvolume resize` late. That command sets the old size even if another controller has
 // raised the quota since, because no_shrink only compares the size with the used space. restoreQuota runs on the controller that sent the
 // late command. The manager handles each client's commands in order, so restoreQuota always takes effect after that command.
-func (s *Server) restoreQuota(ctx context.Context, site clustermap.Site, c creation) error {
+func (s *Cleaner) restoreQuota(ctx context.Context, site clustermap.Site, c creation) error {
 	unlike := func(r *record.Record) bool {
 		return r.Incarnation != c.record.Incarnation || r.State != record.Ready || r.ReadOnly
 	}
@@ -110,7 +110,7 @@ func (s *Server) restoreQuota(ctx context.Context, site clustermap.Site, c creat
 }
 
 // rollBack removes the objects that a create operation left behind, unless their record still exists.
-func (s *Server) rollBack(ctx context.Context, site clustermap.Site, c creation) error {
+func (s *Cleaner) rollBack(ctx context.Context, site clustermap.Site, c creation) error {
 	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
 	site.Entry = c.entry

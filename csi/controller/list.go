@@ -116,7 +116,7 @@ func (p *pager[E]) add(ctx context.Context, id storage.ClusterID, from string) e
 }
 
 // logDamaged logs a record that is skipped because it cannot be read.
-func (s *Server) logDamaged(key string, err error) {
+func (s *catalog) logDamaged(key string, err error) {
 	s.Log.Error("skipped a volume record that cannot be read", logging.KeyDriver, s.Backend.Driver(), "key", key, logging.KeyError, err)
 }
 
@@ -163,7 +163,7 @@ func publishedNodes(r *record.Record) []string {
 }
 
 // condition returns a volume's condition, from its record and from the backend.
-func (s *Server) condition(ctx context.Context, site clustermap.Site, r *record.Record) (*csi.VolumeCondition, error) {
+func (s *catalog) condition(ctx context.Context, site clustermap.Site, r *record.Record) (*csi.VolumeCondition, error) {
 	if r.State == record.Deleting {
 		return &csi.VolumeCondition{Abnormal: true, Message: "the volume is being deleted"}, nil
 	}

@@ -54,14 +54,14 @@ func (s *Server) listOne(ctx context.Context, id string, request *csi.ListSnapsh
 
 // clonesOf returns the keys of the volumes that share data with snapshots of the volume with
 // this handle.
-func (s *Server) clonesOf(ctx context.Context, site clustermap.Site, volume string) ([]string, error) {
+func (s *catalog) clonesOf(ctx context.Context, site clustermap.Site, volume string) ([]string, error) {
 	return s.filterVolumes(ctx, site, func(r *record.Record) bool {
 		return r.State == record.Ready && r.Depth > 0 && r.Encryption == nil && r.Origin != nil && r.Origin.Volume == volume
 	})
 }
 
 // filterVolumes returns the keys of the volumes for which want returns true.
-func (s *Server) filterVolumes(ctx context.Context, site clustermap.Site, want func(*record.Record) bool) ([]string, error) {
+func (s *catalog) filterVolumes(ctx context.Context, site clustermap.Site, want func(*record.Record) bool) ([]string, error) {
 	store := s.store(site)
 	keys, err := store.Keys(ctx)
 	if err != nil {

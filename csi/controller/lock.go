@@ -19,7 +19,7 @@ type lockEnabler interface {
 // enableLock needs a volume that has at most one writer. It stores the mark first, because the volume's snapshots may be older than their
 // own marks. A failure only makes backups and mirrors read more. Holdfast's drivers start when a take-over from Rook is final, so this
 // never changes an image that Rook could get back.
-func (s *Server) enableLock(ctx context.Context, site clustermap.Site, held *record.Held) {
+func (s *catalog) enableLock(ctx context.Context, site clustermap.Site, held *record.Held) {
 	backend, ok := s.Backend.(lockEnabler)
 	if !ok || len(held.Record.Published) > 0 {
 		return
@@ -35,7 +35,7 @@ func (s *Server) enableLock(ctx context.Context, site clustermap.Site, held *rec
 }
 
 // enableLockIfIdle serves a volume that is not published again. A raw one may have several writers next time.
-func enableLockIfIdle(ctx context.Context, s *Server, site clustermap.Site, snapshot *record.Record) {
+func enableLockIfIdle(ctx context.Context, s *catalog, site clustermap.Site, snapshot *record.Record) {
 	h, err := s.handle(snapshot.Origin.Handle)
 	if err != nil || snapshot.Context[volumeid.Unlocked] == "" || snapshot.Block {
 		return

@@ -13,7 +13,7 @@ import (
 )
 
 // Lookup returns the records that match the query. A record's key is computed from its name or ID, so no other record is read.
-func (s *Server) Lookup(ctx context.Context, q volumeapi.Query) (volumeapi.Inventory, error) {
+func (s *Admin) Lookup(ctx context.Context, q volumeapi.Query) (volumeapi.Inventory, error) {
 	var found volumeapi.Inventory
 	if q.Driver != "" && q.Driver != s.Backend.Driver() {
 		return found, nil
@@ -27,7 +27,7 @@ func (s *Server) Lookup(ctx context.Context, q volumeapi.Query) (volumeapi.Inven
 	return found, err
 }
 
-func (s *Server) lookUp(ctx context.Context, site clustermap.Site, q volumeapi.Query) ([]volumeapi.Record, error) {
+func (s *Admin) lookUp(ctx context.Context, site clustermap.Site, q volumeapi.Query) ([]volumeapi.Record, error) {
 	keys := []string{volumeid.Hash(s.Backend.Driver(), q.Kind, q.Name)}
 	if h, err := s.handle(q.Name); err == nil {
 		keys = slices.Insert(keys, 0, h.NameHash)
@@ -51,7 +51,7 @@ func (s *Server) lookUp(ctx context.Context, site clustermap.Site, q volumeapi.Q
 }
 
 // matching describes the records under keys that match the query.
-func (s *Server) matching(ctx context.Context, site clustermap.Site, q volumeapi.Query, keys []string) ([]volumeapi.Record, error) {
+func (s *Admin) matching(ctx context.Context, site clustermap.Site, q volumeapi.Query, keys []string) ([]volumeapi.Record, error) {
 	store := s.storeFor(site, q.Kind)
 	records, err := store.ReadAll(ctx, keys, s.logDamaged)
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *Server) matching(ctx context.Context, site clustermap.Site, q volumeapi
 }
 
 // originName maps the handle of a record's source to the source's name. The map is empty if there is no source, or it is gone.
-func (s *Server) originName(ctx context.Context, site clustermap.Site, o *record.Origin) (map[string]string, error) {
+func (s *Admin) originName(ctx context.Context, site clustermap.Site, o *record.Origin) (map[string]string, error) {
 	names := map[string]string{}
 	if o == nil {
 		return names, nil

@@ -24,7 +24,7 @@ type UnknownLostObserver interface {
 	LostUnknown(driver storage.Driver)
 }
 
-func (s *Server) reportLost() {
+func (s *OrphanSearch) reportLost() {
 	summary := s.Summary()
 	known := summary.LostKnown || summary.Lost > 0
 	if observer, ok := s.LostCounts.(UnknownLostObserver); ok && !known {
@@ -92,7 +92,7 @@ func (c *census) lostByCluster() map[storage.ClusterID][]lostRecord {
 }
 
 // removedClusters returns the clusters with a loss that are no longer in the cluster map.
-func (s *Server) removedClusters() (removed []storage.ClusterID) {
+func (s *OrphanSearch) removedClusters() (removed []storage.ClusterID) {
 	entries, err := s.Clusters.Clusters()
 	for cluster := range s.census.lostByCluster() {
 		if err == nil && !slices.ContainsFunc(entries, func(e clustermap.Cluster) bool { return e.ID == cluster }) {
@@ -103,7 +103,7 @@ func (s *Server) removedClusters() (removed []storage.ClusterID) {
 }
 
 // isAnyLossResolved reports whether a lost volume or snapshot has been deleted or has its data again. It reads only the lost records.
-func (s *Server) isAnyLossResolved(ctx context.Context) bool {
+func (s *OrphanSearch) isAnyLossResolved(ctx context.Context) bool {
 	if len(s.removedClusters()) > 0 {
 		return true
 	}
@@ -124,7 +124,7 @@ func (s *Server) isAnyLossResolved(ctx context.Context) bool {
 }
 
 // recheckLost returns the records that are still lost, including those that cannot be checked.
-func (s *Server) recheckLost(ctx context.Context, site clustermap.Site, lost []lostRecord) (remaining []lostRecord, failed error) {
+func (s *OrphanSearch) recheckLost(ctx context.Context, site clustermap.Site, lost []lostRecord) (remaining []lostRecord, failed error) {
 	var read []lostRecord
 	var records []*record.Record
 	for _, l := range lost {

@@ -26,7 +26,7 @@ type notedLoss struct {
 }
 
 // noteLost updates a cluster's list of losses. After a failure, or while the list is not empty, WatchOrphans repeats that.
-func (s *Server) noteLost(ctx context.Context, site clustermap.Site) {
+func (s *OrphanSearch) noteLost(ctx context.Context, site clustermap.Site) {
 	cluster := site.Entry.ID
 	notes := site.Cluster.Notes(config.PoolRecords, config.NamespaceLost)
 	name := string(s.Backend.Driver()) + "/" + site.Entry.RadosNamespace // not the entry's ID, which the administrator may change
@@ -76,7 +76,7 @@ func encodeLosses(lost []lostRecord) []byte {
 }
 
 // refreshLostNotes updates the lists that are not known to be empty.
-func (s *Server) refreshLostNotes(ctx context.Context) {
+func (s *OrphanSearch) refreshLostNotes(ctx context.Context) {
 	s.census.mu.Lock()
 	clusters := slices.Clone(s.census.noted)
 	s.census.mu.Unlock()

@@ -37,7 +37,7 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 		if n := b.notedLosses(t); n != lost {
 			t.Errorf("%s: the cluster lists %d losses, want %d", when, n, lost)
 		}
-		if got := later.Summary(); got.Lost != lost || got.LostKnown != known {
+		if got := later.Orphans.Summary(); got.Lost != lost || got.LostKnown != known {
 			t.Errorf("%s: got %+v, want %d lost", when, got, lost)
 		}
 	}
@@ -45,15 +45,15 @@ func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	expect("after a search", 2, true)
 
 	b.failing("", fault.Unavailable)
-	if found, err := later.Orphans(t.Context()); err == nil && len(found.Problems) == 0 {
+	if found, err := later.Orphans.Orphans(t.Context()); err == nil && len(found.Problems) == 0 {
 		t.Error("the search did not fail")
 	}
 	expect("without the cluster", 2, false)
 	b.failing("", fault.Unavailable)
 	restarted := b.another(t)
-	_, _ = restarted.Orphans(t.Context())
-	if restarted.Summary().LostKnown {
-		t.Errorf("after a restart without the cluster: %+v", restarted.Summary())
+	_, _ = restarted.Orphans.Orphans(t.Context())
+	if restarted.Orphans.Summary().LostKnown {
+		t.Errorf("after a restart without the cluster: %+v", restarted.Orphans.Summary())
 	}
 	b.fake.Hook(nil)
 
@@ -89,7 +89,7 @@ func TestALostSnapshotIsReported(t *testing.T) {
 	b.must(t, err)
 	expectCondition := func(abnormal, lost bool) {
 		t.Helper()
-		all, err := b.CheckedInventory(t.Context())
+		all, err := b.Admin.CheckedInventory(t.Context())
 		b.must(t, err)
 		c := all.Records[slices.IndexFunc(all.Records, func(r volumeapi.Record) bool { return r.Kind == "snapshot" })].Condition
 		if c == nil || c.Abnormal != abnormal || c.Lost != lost {
@@ -105,7 +105,7 @@ func TestALostSnapshotIsReported(t *testing.T) {
 	if found := b.orphans(t); len(found) != 1 || !found[0].Lost || found[0].Kept == "" {
 		t.Errorf("right after its creation: %+v", found)
 	}
-	if found, err := b.Pending(t.Context(), "s"); err != nil || len(found) != 1 || !strings.Contains(found[0].Reasons[0].What, "missing") {
+	if found, err := b.Admin.Pending(t.Context(), "s"); err != nil || len(found) != 1 || !strings.Contains(found[0].Reasons[0].What, "missing") {
 		t.Errorf("why-pending: %+v, %v", found, err)
 	}
 	later := b.patient(t)
@@ -124,8 +124,8 @@ func TestALostSnapshotIsReported(t *testing.T) {
 	}
 	later.Now = time.Now // its record has now been used recently
 	later.orphans(t)
-	if later.Summary().Lost != 1 {
-		t.Errorf("got %+v", later.Summary())
+	if later.Orphans.Summary().Lost != 1 {
+		t.Errorf("got %+v", later.Orphans.Summary())
 	}
 }
 
@@ -154,7 +154,7 @@ func (b *bench) watchOrphans(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := b.WatchOrphans(ctx); err != nil {
+		if err := b.Orphans.WatchOrphans(ctx); err != nil {
 			t.Error(err)
 		}
 	})
@@ -164,7 +164,7 @@ func (b *bench) watchOrphans(t *testing.T) (stop func()) {
 func (b *bench) expectLostAfter(t *testing.T, wait time.Duration, lost int) {
 	t.Helper()
 	<-time.After(wait + time.Second)
-	if got := b.Summary(); got.Lost != lost || !got.LostKnown {
+	if got := b.Orphans.Summary(); got.Lost != lost || !got.LostKnown {
 		t.Errorf("%s: got %+v, want %d lost", b.driver, got, lost)
 	}
 }
@@ -226,8 +226,8 @@ func TestAFailedSearchIsRetried(t *testing.T) {
 		b.expectLostAfter(t, 20*time.Minute, 2)
 
 		b.failing("Objects.", fault.Unavailable)
-		if _, err := b.DeleteOrphans(t.Context(), []string{string(storage.RBD) + "/any"}); err == nil || b.Summary().LostKnown {
-			t.Errorf("after a user's failed search: %+v, %v", b.Summary(), err)
+		if _, err := b.Orphans.DeleteOrphans(t.Context(), []string{string(storage.RBD) + "/any"}); err == nil || b.Orphans.Summary().LostKnown {
+			t.Errorf("after a user's failed search: %+v, %v", b.Orphans.Summary(), err)
 		}
 		b.fake.Hook(nil)
 		b.expectLostAfter(t, 5*time.Minute, 2)
@@ -244,7 +244,7 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 	b.LostCounts = counts
 	b.lose(t, b.make(t, "v"))
 	b.failing("", fault.Unavailable)
-	_, _ = b.Orphans(t.Context())
+	_, _ = b.Orphans.Orphans(t.Context())
 	if len(counts) > 0 {
 		t.Errorf("without the cluster: %v", counts)
 	}
@@ -254,8 +254,8 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 		t.Errorf("after a search: %v", counts)
 	}
 	b.Now = b.patient(t).Now
-	if len(b.sweep(t)) > 0 || counts[storage.RBD] != 0 || b.Summary().LostResolved != 1 {
-		t.Errorf("after the deletion: %v, %+v", counts, b.Summary())
+	if len(b.sweep(t)) > 0 || counts[storage.RBD] != 0 || b.Orphans.Summary().LostResolved != 1 {
+		t.Errorf("after the deletion: %v, %+v", counts, b.Orphans.Summary())
 	}
 	b.make(t, "intact")
 	for op, failure := range map[string]error{"Images.": fault.Denied, "Objects.": fault.Unavailable} {
@@ -264,7 +264,7 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 			t.Errorf("after a complete search: %v", counts)
 		}
 		b.failing(op, failure)
-		_, _ = b.Orphans(t.Context())
+		_, _ = b.Orphans.Orphans(t.Context())
 		if len(counts) > 0 {
 			t.Errorf("while %s fails: %v", op, counts)
 		}
@@ -288,13 +288,13 @@ func TestALostVolumeInAForbiddenPoolStaysCounted(t *testing.T) {
 	b.lose(t, b.make(t, "v"))
 	b.orphans(t)
 	b.failing("Images.", fault.Denied)
-	found, err := b.Orphans(t.Context())
-	if err != nil || len(found.Orphans) > 0 || !strings.Contains(strings.Join(found.Problems, "\n"), `volume "v"`) || b.Summary().Lost != 1 {
-		t.Errorf("got %+v, %v and %+v", found, err, b.Summary())
+	found, err := b.Orphans.Orphans(t.Context())
+	if err != nil || len(found.Orphans) > 0 || !strings.Contains(strings.Join(found.Problems, "\n"), `volume "v"`) || b.Orphans.Summary().Lost != 1 {
+		t.Errorf("got %+v, %v and %+v", found, err, b.Orphans.Summary())
 	}
 	restarted := b.another(t)
-	if _, err := restarted.Orphans(t.Context()); err != nil || restarted.Summary().LostKnown {
-		t.Errorf("after a restart: %+v, %v", restarted.Summary(), err)
+	if _, err := restarted.Orphans.Orphans(t.Context()); err != nil || restarted.Orphans.Summary().LostKnown {
+		t.Errorf("after a restart: %+v, %v", restarted.Orphans.Summary(), err)
 	}
 }
 
@@ -318,7 +318,7 @@ func TestDeletingOrphansKeepsAVolumeInTheTrashAndItsSnapshots(t *testing.T) {
 	}
 	for _, failure := range []error{fault.Unavailable, fault.Denied} {
 		b.failing("Images.Trashed", failure)
-		found, err := later.Orphans(t.Context())
+		found, err := later.Orphans.Orphans(t.Context())
 		if err != nil || len(found.Orphans) != 2 || found.Orphans[0].Kept == "" || found.Orphans[1].Kept == "" {
 			t.Errorf("while the trash cannot be listed (%v): %+v, %v", failure, found, err)
 		}
@@ -357,8 +357,8 @@ func TestTheLossesOfARemovedClusterAreClearedWhileAnotherIsUnreachable(t *testin
 	b.lose(t, b.make(t, "v"))
 	b.orphans(t)
 	write(t, b.config, `[{"clusterID":"without-credentials","monitors":["127.0.0.1:1"]}]`)
-	if found, err := b.Orphans(t.Context()); err != nil || len(found.Problems) != 1 || b.Summary().LostResolved != 1 {
-		t.Errorf("got %+v, %v and %+v", found, err, b.Summary())
+	if found, err := b.Orphans.Orphans(t.Context()); err != nil || len(found.Problems) != 1 || b.Orphans.Summary().LostResolved != 1 {
+		t.Errorf("got %+v, %v and %+v", found, err, b.Orphans.Summary())
 	}
 }
 
@@ -369,8 +369,8 @@ func TestALostVolumeStaysCountedWhileItsRecordIsLeasedOrDamaged(t *testing.T) {
 	b.orphans(t)
 	expect := func(when string) {
 		t.Helper()
-		if found, err := b.Orphans(t.Context()); err != nil || len(found.Orphans) > 0 || b.Summary().Lost != 1 || b.Summary().LostKnown {
-			t.Errorf("%s: got %+v, %v and %+v", when, found, err, b.Summary())
+		if found, err := b.Orphans.Orphans(t.Context()); err != nil || len(found.Orphans) > 0 || b.Orphans.Summary().Lost != 1 || b.Orphans.Summary().LostKnown {
+			t.Errorf("%s: got %+v, %v and %+v", when, found, err, b.Orphans.Summary())
 		}
 	}
 	handle, err := volumeid.Parse(v.GetVolumeId())

@@ -40,7 +40,7 @@ type orphan struct {
 }
 
 // Orphans searches every cluster in the cluster map for orphans.
-func (s *Server) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
+func (s *OrphanSearch) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
 	var found volumeapi.Orphans
 	list, problems, err := s.search(ctx)
 	for _, o := range list {
@@ -54,7 +54,7 @@ func (s *Server) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
 }
 
 // DeleteOrphans deletes each object in ids that is still an orphan of this driver.
-func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error) {
+func (s *OrphanSearch) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error) {
 	var done []volumeapi.Deletion
 	mine := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, string(s.Backend.Driver())+"/") })
 	if len(mine) == 0 {
@@ -88,7 +88,7 @@ func (s *Server) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.D
 }
 
 // recount subtracts the deleted orphans from the result of the last orphan search.
-func (s *Server) recount(list []orphan, done []volumeapi.Deletion) {
+func (s *OrphanSearch) recount(list []orphan, done []volumeapi.Deletion) {
 	var left []volumeapi.Orphan
 	for _, o := range list {
 		if !slices.ContainsFunc(done, func(d volumeapi.Deletion) bool { return d.ID == o.ID && d.Error == "" }) {
@@ -120,7 +120,7 @@ type survey struct {
 }
 
 // search finds the orphans. The problems result lists the parts of the clusters that could not be read.
-func (s *Server) search(ctx context.Context) (list []orphan, problems []string, err error) {
+func (s *OrphanSearch) search(ctx context.Context) (list []orphan, problems []string, err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {
 			s.census.recordFailure()
@@ -182,7 +182,7 @@ func (s *Server) search(ctx context.Context) (list []orphan, problems []string, 
 
 // readEarlier reads the records that were written before the site's cluster map entry was given a RADOS namespace. RBD images moved to that
 // namespace with their records, but CephFS subvolumes did not, and would all look like orphans.
-func (s *Server) readEarlier(ctx context.Context, site clustermap.Site) (recordSet, error) {
+func (s *OrphanSearch) readEarlier(ctx context.Context, site clustermap.Site) (recordSet, error) {
 	if s.Backend.Driver() != storage.CephFS || site.Entry.RadosNamespace == "" || site.Entry.Isolated {
 		return recordSet{}, nil
 	}
@@ -192,7 +192,7 @@ func (s *Server) readEarlier(ctx context.Context, site clustermap.Site) (recordS
 
 // unrecordedOrphans returns the objects in survey v that have no record in any survey. All surveys are checked because two cluster map
 // entries for the same cluster may share a subvolume group but keep separate records.
-func (s *Server) unrecordedOrphans(ctx context.Context, v *survey, surveys []*survey, problems []string) ([]orphan, error) {
+func (s *OrphanSearch) unrecordedOrphans(ctx context.Context, v *survey, surveys []*survey, problems []string) ([]orphan, error) {
 	known := func(incarnation string) bool {
 		return slices.ContainsFunc(surveys, func(o *survey) bool { return o.fsid == v.fsid && o.records.involved[incarnation] })
 	}
@@ -247,7 +247,7 @@ func claimingNodes(ctx context.Context, site clustermap.Site) (map[string]string
 	return users, nil
 }
 
-func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
+func (s *OrphanSearch) orphanOf(v *survey, h *record.Holding) orphan {
 	o := volumeapi.Orphan{
 		Driver: s.Backend.Driver(), Cluster: v.site.Entry.ID, Name: h.Name, Where: h.Location.String(), Bytes: h.Size,
 		Why: "no volume record refers to it", Touched: h.Since,
@@ -278,7 +278,7 @@ func (s *Server) orphanOf(v *survey, h *record.Holding) orphan {
 }
 
 // deleteOrphan deletes an orphan that was just found.
-func (s *Server) deleteOrphan(ctx context.Context, o orphan) error {
+func (s *OrphanSearch) deleteOrphan(ctx context.Context, o orphan) error {
 	if o.Kept != "" {
 		return fault.New(fault.Busy, "%s", o.Kept)
 	}

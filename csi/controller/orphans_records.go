@@ -17,7 +17,7 @@ import (
 )
 
 // stale returns the records whose object is gone or whose operation was abandoned.
-func (s *Server) stale(ctx context.Context, v *survey) ([]orphan, error) {
+func (s *OrphanSearch) stale(ctx context.Context, v *survey) ([]orphan, error) {
 	site, existing := v.site, map[string]bool{}
 	for _, h := range v.holdings.List {
 		if h.Kind != record.HoldingTrash {
@@ -115,7 +115,7 @@ type staleCause struct {
 
 // staleness returns why a record is stale. The caller passes the object names that it listed before reading the record.
 // If the record's object is not among those names, staleness checks again whether it exists.
-func (s *Server) staleness(ctx context.Context, k storedRecord, existing map[string]bool, v *survey) (staleCause, error) {
+func (s *OrphanSearch) staleness(ctx context.Context, k storedRecord, existing map[string]bool, v *survey) (staleCause, error) {
 	switch r := k.record; {
 	case v.records.lost(r):
 		return staleCause{
@@ -212,7 +212,7 @@ func foreignLoss(r *record.Record) string {
 }
 
 // missing reports whether the object of a ready record is gone although the record has not changed.
-func (s *Server) missing(ctx context.Context, k storedRecord) (bool, error) {
+func (s *catalog) missing(ctx context.Context, k storedRecord) (bool, error) {
 	if existing := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(existing, record.ErrMissing) {
 		return false, existing
 	}
@@ -224,7 +224,7 @@ func (s *Server) missing(ctx context.Context, k storedRecord) (bool, error) {
 }
 
 // deleteStale deletes a record and its object under the lease, if the record has not changed.
-func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
+func (s *OrphanSearch) deleteStale(ctx context.Context, k storedRecord) error {
 	lease, err := k.store.Lease(ctx, k.key)
 	if err == nil && lease.Held {
 		return fault.New(fault.Busy, "the controller %s is currently working on this volume or snapshot", lease.Holder)
@@ -238,7 +238,7 @@ func (s *Server) deleteStale(ctx context.Context, k storedRecord) error {
 	return err
 }
 
-func (s *Server) undoStale(ctx context.Context, k storedRecord) error {
+func (s *OrphanSearch) undoStale(ctx context.Context, k storedRecord) error {
 	work, held, err := k.store.Hold(ctx, k.key)
 	if err != nil {
 		return err
@@ -262,13 +262,13 @@ func (s *Server) undoStale(ctx context.Context, k storedRecord) error {
 	}
 	switch {
 	case r.GroupSnapshot != "":
-		err = s.dropLost(work, k.site, held)
+		err = s.cleaner.dropLost(work, k.site, held)
 	case r.Kind == record.KindSnapshot:
-		err = s.dropSnapshot(work, k.site, held)
+		err = s.cleaner.dropSnapshot(work, k.site, held)
 	case r.Kind == record.KindGroup:
-		err = s.dropGroup(work, k.site, held)
+		err = s.cleaner.dropGroup(work, k.site, held)
 	default:
-		err = s.finishDelete(work, k.site, held)
+		err = s.cleaner.finishDelete(work, k.site, held)
 	}
 	return held.Outcome(err)
 }

@@ -41,7 +41,7 @@ func (b *bench) patient(t *testing.T) *bench {
 
 func (b *bench) orphans(t *testing.T) []volumeapi.Orphan {
 	t.Helper()
-	found, err := b.Orphans(t.Context())
+	found, err := b.Orphans.Orphans(t.Context())
 	b.must(t, err)
 	if len(found.Problems) > 0 {
 		t.Fatalf("problems: %v", found.Problems)
@@ -56,7 +56,7 @@ func (b *bench) sweep(t *testing.T) map[string]string {
 	for _, o := range b.orphans(t) {
 		ids = append(ids, o.ID)
 	}
-	done, err := b.DeleteOrphans(t.Context(), ids)
+	done, err := b.Orphans.DeleteOrphans(t.Context(), ids)
 	b.must(t, err)
 	stays := map[string]string{}
 	for _, d := range done {
@@ -87,7 +87,7 @@ func TestWhatNoRecordKnowsIsAnOrphanAndGoes(t *testing.T) {
 		if found := b.orphans(t); len(found) != 0 {
 			t.Errorf("left: %+v", found)
 		}
-		inventory, err := b.Inventory(t.Context())
+		inventory, err := b.Admin.Inventory(t.Context())
 		b.must(t, err)
 		if len(inventory.Records) != 3 {
 			t.Errorf("records %+v", inventory.Records)
@@ -103,7 +103,7 @@ func TestAnOrphanThatAClientHasOpenStays(t *testing.T) {
 	if kept := b.orphans(t)[0].Kept; !strings.Contains(kept, "10.0.0.9:0/1") {
 		t.Errorf("kept because %q", kept)
 	}
-	done, err := b.DeleteOrphans(t.Context(), []string{id, "rbd.csi.holdfast.io/image/other", "cephfs.csi.holdfast.io/x"})
+	done, err := b.Orphans.DeleteOrphans(t.Context(), []string{id, "rbd.csi.holdfast.io/image/other", "cephfs.csi.holdfast.io/x"})
 	b.must(t, err)
 	if len(done) != 2 || done[0].Error == "" || done[1].Error == "" {
 		t.Errorf("deletions %+v", done)
@@ -126,7 +126,7 @@ func TestARecordThatNobodyFinishesIsAnOrphanAfterAWhile(t *testing.T) {
 		if found := b.orphans(t); len(found) != 0 {
 			t.Fatalf("who made it comes back: %+v", found)
 		}
-		pending, err := b.Pending(t.Context(), "v")
+		pending, err := b.Admin.Pending(t.Context(), "v")
 		b.must(t, err)
 		if len(pending) != 1 || pending[0].State != "creating" || !strings.Contains(pending[0].Reasons[1].What, "the cluster is away") {
 			t.Fatalf("pending %+v", pending)
@@ -234,7 +234,7 @@ func TestWhyPendingSaysWhatStandsInTheWay(t *testing.T) {
 		bad.Parameters["csi.storage.k8s.io/pvc/name"], bad.Parameters["csi.storage.k8s.io/pvc/namespace"] = "data", "shop"
 		wantClass(t, b.create(t, bad), fault.Invalid)
 		for _, name := range []string{"pvc-0815", "0815", "data", "shop/data"} {
-			found, err := b.Pending(t.Context(), name)
+			found, err := b.Admin.Pending(t.Context(), name)
 			b.must(t, err)
 			if len(found) != 1 || found[0].State != "unknown" || !strings.Contains(found[0].Reasons[0].What, "nope") ||
 				found[0].Reasons[0].Next == "" {
@@ -251,7 +251,7 @@ func TestWhyPendingSaysWhatStandsInTheWay(t *testing.T) {
 		}
 		b.fake.SetFull(true)
 		defer b.fake.SetFull(false)
-		found, err := b.Pending(t.Context(), "shop/data")
+		found, err := b.Admin.Pending(t.Context(), "shop/data")
 		b.must(t, err)
 		if len(found) != 1 || found[0].State != "ready" || found[0].Claim.String() != "shop/data" {
 			t.Fatalf("pending %+v", found)
@@ -274,19 +274,19 @@ func TestARewrappedKeyOpensWithTheNewPassphraseAlone(t *testing.T) {
 	s := b.snapshot(t, "s", v)
 	fresh := maps.Clone(secrets)
 	fresh[kms.Passphrase] = "another"
-	_, err := b.Rewrap(t.Context(), v.GetVolumeId(), fresh)
+	_, err := b.Admin.Rewrap(t.Context(), v.GetVolumeId(), fresh)
 	wantClass(t, err, fault.Denied)
 	withOld := maps.Clone(fresh)
 	withOld[kms.OldPassphrase] = "correct horse"
 	for _, id := range []string{v.GetVolumeId(), s.GetSnapshotId()} {
-		if _, err := b.Rewrap(t.Context(), id, withOld); err != nil {
+		if _, err := b.Admin.Rewrap(t.Context(), id, withOld); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.Rewrap(t.Context(), id, fresh); err != nil {
+		if _, err := b.Admin.Rewrap(t.Context(), id, fresh); err != nil {
 			t.Errorf("the new passphrase alone: %v", err)
 		}
 	}
-	_, err = b.Rewrap(t.Context(), b.make(t, "plain").GetVolumeId(), fresh)
+	_, err = b.Admin.Rewrap(t.Context(), b.make(t, "plain").GetVolumeId(), fresh)
 	wantClass(t, err, fault.Precondition)
 	for _, c := range []struct {
 		pass string
@@ -303,19 +303,19 @@ func TestARewrappedKeyOpensWithTheNewPassphraseAlone(t *testing.T) {
 func TestSparsifyLeavesVolumesThatNodesHaveAlone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
-	if _, err := b.Sparsify(t.Context(), v.GetVolumeId()); err != nil {
+	if _, err := b.Admin.Sparsify(t.Context(), v.GetVolumeId()); err != nil {
 		t.Fatal(err)
 	}
-	b.SparsifyAll(t.Context())
+	b.Admin.SparsifyAll(t.Context())
 	if _, err := b.ControllerPublishVolume(t.Context(), &csi.ControllerPublishVolumeRequest{
 		VolumeId: v.GetVolumeId(), NodeId: "hf1:n", VolumeCapability: mount(writer), Secrets: secrets,
 	}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := b.Sparsify(t.Context(), v.GetVolumeId())
+	_, err := b.Admin.Sparsify(t.Context(), v.GetVolumeId())
 	wantClass(t, err, fault.Busy)
 	e := b.mustCreate(t, encrypted(b.request("e", storage.GiB)))
-	_, err = b.Sparsify(t.Context(), e.GetVolumeId())
+	_, err = b.Admin.Sparsify(t.Context(), e.GetVolumeId())
 	wantClass(t, err, fault.Unsupported)
 }
 

@@ -22,7 +22,7 @@ const nearFull = 85
 
 // Pending explains why each volume or snapshot that matches name is missing or unusable. The name may be a CSI name, an ID, a claim's
 // NAMESPACE/NAME or NAME, or a claim's UID. A cluster that cannot be queried gets an entry too.
-func (s *Server) Pending(ctx context.Context, name string) ([]volumeapi.Pending, error) {
+func (s *Admin) Pending(ctx context.Context, name string) ([]volumeapi.Pending, error) {
 	var found []volumeapi.Pending
 	clusters, err := s.Clusters.Clusters()
 	if err != nil {
@@ -91,7 +91,7 @@ func unreachableAdvice(err error) string {
 }
 
 // refusalReason describes the last failed call.
-func (s *Server) refusalReason(f refusal) volumeapi.Reason {
+func (s *Admin) refusalReason(f refusal) volumeapi.Reason {
 	ago := s.Now().Sub(f.at).Round(time.Second)
 	r := volumeapi.Reason{What: fmt.Sprintf("the last request, %s ago, failed: %v", ago, f.err)}
 	switch {
@@ -130,7 +130,7 @@ func retryAdvice(owner map[string]string) string {
 }
 
 // explain describes why a volume or snapshot that has a record may be unusable.
-func (s *Server) explain(ctx context.Context, k storedRecord) (volumeapi.Pending, error) {
+func (s *Admin) explain(ctx context.Context, k storedRecord) (volumeapi.Pending, error) {
 	r := k.record
 	p := volumeapi.Pending{
 		Name: r.Name, Driver: r.Driver, Cluster: k.site.Entry.ID, Kind: r.Kind, State: string(r.State), Claim: claimOf(r),
@@ -155,7 +155,7 @@ func (s *Server) explain(ctx context.Context, k storedRecord) (volumeapi.Pending
 }
 
 // explainUnfinished explains why the creation or deletion of a volume or snapshot has not finished.
-func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ceph.LeaseState, add func(what, next string)) {
+func (s *Admin) explainUnfinished(ctx context.Context, k storedRecord, lease ceph.LeaseState, add func(what, next string)) {
 	r := k.record
 	what, _ := s.work(ctx, k)
 	state := "it is " + what.What
@@ -187,7 +187,7 @@ func (s *Server) explainUnfinished(ctx context.Context, k storedRecord, lease ce
 const lossAdvice = "`holdfast volume orphans` shows whether missing data can be recovered; otherwise restore it from a backup"
 
 // explainSnapshot reports whether the data of a ready snapshot exists.
-func (s *Server) explainSnapshot(ctx context.Context, k storedRecord) (what, next string) {
+func (s *Admin) explainSnapshot(ctx context.Context, k storedRecord) (what, next string) {
 	if k.record.GroupSnapshot != "" {
 		return "the snapshot was completed with its group; its data was not checked", ""
 	}
@@ -202,7 +202,7 @@ func (s *Server) explainSnapshot(ctx context.Context, k storedRecord) (what, nex
 }
 
 // explainReady explains why a volume or snapshot may be unusable although it is ready.
-func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what, next string)) {
+func (s *Admin) explainReady(ctx context.Context, k storedRecord, add func(what, next string)) {
 	r := k.record
 	if r.Kind == record.KindSnapshot {
 		add(s.explainSnapshot(ctx, k))
@@ -236,7 +236,7 @@ func (s *Server) explainReady(ctx context.Context, k storedRecord, add func(what
 }
 
 // explainFullPools reports the volume's pools that are full or nearly full.
-func (s *Server) explainFullPools(ctx context.Context, site clustermap.Site, r *record.Record) ([]volumeapi.Reason, error) {
+func (s *Admin) explainFullPools(ctx context.Context, site clustermap.Site, r *record.Record) ([]volumeapi.Reason, error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
 		return nil, err

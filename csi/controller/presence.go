@@ -14,13 +14,13 @@ import (
 const presenceChecks = 8
 
 // CheckedInventory is like Inventory, and also checks that the data of each ready snapshot exists.
-func (s *Server) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
+func (s *Admin) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
 	return s.inventory(ctx, true)
 }
 
 // addSnapshotConditions sets the Condition of the described snapshots. After a timeout, it marks the remaining ones as unknown, because
 // each of them would time out too.
-func (s *Server) addSnapshotConditions(ctx context.Context, list []storedRecord, described []volumeapi.Record) {
+func (s *Admin) addSnapshotConditions(ctx context.Context, list []storedRecord, described []volumeapi.Record) {
 	var checks errgroup.Group
 	var timedOut atomic.Pointer[error]
 	checks.SetLimit(presenceChecks)

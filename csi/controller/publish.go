@@ -45,7 +45,7 @@ func (s *Server) ControllerPublishVolume(
 	if !strings.HasPrefix(string(node), fence.NodePrefix) {
 		return nil, fault.New(fault.NotFound, "node %q does not exist: this driver's node IDs start with %q", node, fence.NodePrefix)
 	}
-	return edit(ctx, s, h, request.GetSecrets(),
+	return edit(ctx, s.catalog, h, request.GetSecrets(),
 		func(ctx context.Context, site clustermap.Site, held *record.Held) (*csi.ControllerPublishVolumeResponse, error) {
 			mode := request.GetVolumeCapability().GetAccessMode().GetMode()
 			wanted := record.Publication{Mode: capability.Name(mode), ReadOnly: request.GetReadonly(), Since: s.Now().UTC()}
@@ -69,7 +69,7 @@ func (s *Server) ControllerPublishVolume(
 			}
 			if _, fenced := r.Fences[node]; fenced {
 				// If the node has not confirmed the fence yet, the fence stays, and the node's stage call replaces the fenced clients with new ones.
-				if _, err := s.lift(ctx, site, held, node, h.String()); err != nil {
+				if _, err := s.Fencer.lift(ctx, site, held, node, h.String()); err != nil {
 					return nil, err
 				}
 			}
@@ -198,7 +198,7 @@ func (s *Server) ControllerUnpublishVolume(
 		return done, err
 	}
 	node := storage.NodeID(request.GetNodeId())
-	response, err := edit(ctx, s, h, request.GetSecrets(),
+	response, err := edit(ctx, s.catalog, h, request.GetSecrets(),
 		func(ctx context.Context, site clustermap.Site, held *record.Held) (*csi.ControllerUnpublishVolumeResponse, error) {
 			r := held.Record
 			left := maps.Clone(r.Published)
@@ -210,7 +210,7 @@ func (s *Server) ControllerUnpublishVolume(
 				if _, stays := left[n]; stays {
 					continue
 				}
-				if err := s.fenceNode(ctx, site, held, h, n); err != nil {
+				if err := s.Fencer.fenceNode(ctx, site, held, h, n); err != nil {
 					return nil, fmt.Errorf("fence node %s to block its writes: %w", n, err)
 				}
 			}

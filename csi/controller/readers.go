@@ -13,7 +13,7 @@ import (
 
 // addReader keeps a snapshot or volume from being deleted while its files are copied into r, also if the copy has to start again. The
 // stored record of r must already name the source. A source that is gone is no error, because the copy may be complete.
-func (s *Server) addReader(ctx context.Context, site clustermap.Site, r *record.Record) (hasSource bool, _ error) {
+func (s *origins) addReader(ctx context.Context, site clustermap.Site, r *record.Record) (hasSource bool, _ error) {
 	if !r.CopiesFiles() {
 		return false, nil
 	}
@@ -35,7 +35,7 @@ func (s *Server) addReader(ctx context.Context, site clustermap.Site, r *record.
 }
 
 // checkUnused refuses to delete a snapshot or volume whose files another volume needs.
-func checkUnused(ctx context.Context, s *Server, site clustermap.Site, source *record.Record) error {
+func checkUnused(ctx context.Context, s *catalog, site clustermap.Site, source *record.Record) error {
 	if n := len(source.Users); n > 0 {
 		return fault.New(fault.Precondition, "snapshot %q is used by %d read-only volumes: delete them first", source.Name, n)
 	}

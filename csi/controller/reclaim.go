@@ -26,7 +26,7 @@ const sparsifyTimeout = 6 * time.Hour
 
 // Sparsify frees the zeroed blocks of an unpublished volume. It does not hold the record's lease, because a node can safely start to use
 // the volume meanwhile.
-func (s *Server) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error) {
+func (s *Admin) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error) {
 	done := volumeapi.Reclaimed{How: "sparsify"}
 	h, err := s.handle(id)
 	if err != nil {
@@ -43,7 +43,7 @@ func (s *Server) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, 
 	return done, err
 }
 
-func (s *Server) sparsify(ctx context.Context, site clustermap.Site, r *record.Record) (before, after storage.Bytes, err error) {
+func (s *Admin) sparsify(ctx context.Context, site clustermap.Site, r *record.Record) (before, after storage.Bytes, err error) {
 	if r.State != record.Ready {
 		return 0, 0, fault.New(fault.Precondition, "volume %q is %s", r.Name, r.State)
 	}
@@ -69,7 +69,7 @@ func (s *Server) sparsify(ctx context.Context, site clustermap.Site, r *record.R
 
 // SparsifyEvery periodically sparsifies all unpublished volumes, one at a time, until ctx is done. The first round starts at a random time
 // within the first period, so that different controllers do not run at the same time.
-func (s *Server) SparsifyEvery(ctx context.Context, every time.Duration) error {
+func (s *Admin) SparsifyEvery(ctx context.Context, every time.Duration) error {
 	if every <= 0 || s.Backend.Driver() != storage.RBD {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *Server) SparsifyEvery(ctx context.Context, every time.Duration) error {
 }
 
 // SparsifyAll runs one round of SparsifyEvery.
-func (s *Server) SparsifyAll(ctx context.Context) {
+func (s *Admin) SparsifyAll(ctx context.Context) {
 	_, _ = s.eachSite(ctx, func(site clustermap.Site) error {
 		keys, err := s.filterVolumes(ctx, site, func(r *record.Record) bool { return idle(r) && ofCluster(r, site.Entry.ID) })
 		if err != nil {
@@ -117,7 +117,7 @@ func idle(r *record.Record) bool {
 }
 
 // Allocated returns a volume's name and the bytes that it uses.
-func (s *Server) Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error) {
+func (s *Admin) Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error) {
 	h, err := s.handle(id)
 	if err != nil {
 		return "", 0, err

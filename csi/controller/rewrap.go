@@ -14,7 +14,7 @@ import (
 
 // Rewrap wraps the key of an encrypted volume or snapshot with the current passphrase from the secrets or the KMS. It updates the image
 // first and then the record. If it is interrupted between these steps, call it again with both the old and the new passphrase.
-func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]string) (volumeapi.Rewrapped, error) {
+func (s *Admin) Rewrap(ctx context.Context, id string, secrets map[string]string) (volumeapi.Rewrapped, error) {
 	var done volumeapi.Rewrapped
 	h, err := s.handle(id)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Server) Rewrap(ctx context.Context, id string, secrets map[string]strin
 }
 
 // storeOf returns the store that holds the handle's record: either the volume store or the snapshot store.
-func (s *Server) storeOf(ctx context.Context, site clustermap.Site, h volumeid.Handle) *record.Store {
+func (s *Admin) storeOf(ctx context.Context, site clustermap.Site, h volumeid.Handle) *record.Store {
 	if _, err := s.store(site).Read(ctx, h.NameHash); errors.Is(err, fault.NotFound) {
 		return s.snapshots(site)
 	}

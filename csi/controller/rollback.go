@@ -28,7 +28,7 @@ func (s *Server) Rollback(ctx context.Context, request volumeapi.RollbackRequest
 	if err != nil {
 		return result, err
 	}
-	begun, err := edit(ctx, s, h, request.Secrets,
+	begun, err := edit(ctx, s.catalog, h, request.Secrets,
 		func(ctx context.Context, site clustermap.Site, held *record.Held) (record.Rollback, error) {
 			return s.beginRollback(ctx, site, held, request)
 		})
@@ -40,7 +40,7 @@ func (s *Server) Rollback(ctx context.Context, request volumeapi.RollbackRequest
 	if err != nil {
 		return result, fmt.Errorf("take a snapshot of the present state: %w", err)
 	}
-	progress, err := edit(ctx, s, h, request.Secrets,
+	progress, err := edit(ctx, s.catalog, h, request.Secrets,
 		func(ctx context.Context, site clustermap.Site, held *record.Held) (volumeapi.RolledBack, error) {
 			if now := held.Record.Rollback; now == nil || now.Saved != begun.Saved || !now.SameSource(begun) {
 				return volumeapi.RolledBack{}, fault.New(fault.Precondition, "volume %q was used during the rollback, so it was left unchanged",
@@ -108,7 +108,7 @@ func (s *Server) successorOf(ctx context.Context, site clustermap.Site, r *recor
 		Block: r.Block, Parameters: r.Parameters, Place: r.Place, Created: r.Created, Fences: r.Fences,
 		Origin: &record.Origin{Kind: record.KindSnapshot, Handle: snapshot}, Earlier: append(slices.Clone(r.Earlier), r.Incarnation),
 	}
-	if err := s.resolve(ctx, site, next, nil); err != nil {
+	if err := s.origins.resolve(ctx, site, next, nil); err != nil {
 		return nil, err
 	}
 	next.Size = max(next.Size, r.Size)
@@ -122,7 +122,7 @@ func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held 
 	if err != nil {
 		return none, err
 	}
-	if _, err = s.addReader(ctx, site, next); err == nil {
+	if _, err = s.origins.addReader(ctx, site, next); err == nil {
 		err = s.Backend.Create(ctx, site, next)
 	}
 	switch {
@@ -134,13 +134,13 @@ func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held 
 		if err := held.Finish(ctx); err != nil {
 			return none, err
 		}
-		return none, s.discard(ctx, site, &interrupted) // the next attempt may need its space
+		return none, s.Cleaner.discard(ctx, site, &interrupted) // the next attempt may need its space
 	case errors.Is(err, record.ErrCopying):
 		condition, _ := s.Backend.Condition(ctx, site, next) // the progress is optional
 		return volumeapi.RolledBack{Progress: condition.Message}, nil
 	case err != nil && !isTransient(err):
 		s.cancelRollback(ctx, site, held)
-		return none, errors.Join(s.explainMissingSource(ctx, site, next.Origin, err), held.Finish(ctx))
+		return none, errors.Join(s.origins.explainMissingSource(ctx, site, next.Origin, err), held.Finish(ctx))
 	case err != nil:
 		return none, err
 	}
@@ -156,7 +156,7 @@ func (s *Server) finishRollback(ctx context.Context, site clustermap.Site, held 
 		s.log(next).Warn("cannot record the cleanup after a rollback", logging.KeyError, err)
 	}
 	if next.Flatten {
-		s.flattener.enqueue(site, next.Handle(site.Entry.ID).NameHash)
+		s.Cleaner.flattener.enqueue(site, next.Handle(site.Entry.ID).NameHash)
 	}
 	return volumeapi.RolledBack{Done: true, ID: next.Handle(site.Entry.ID).String(), AttributesCopied: true}, nil
 }
@@ -173,7 +173,7 @@ func (s *Server) cancelRollback(ctx context.Context, site clustermap.Site, held 
 	remains := *r
 	remains.Origin = &record.Origin{Kind: record.KindSnapshot} // they may be unfinished copies
 	if err == nil {
-		err = s.discard(ctx, site, &remains)
+		err = s.Cleaner.discard(ctx, site, &remains)
 	}
 	r.Abandoned = remains.Abandoned
 	if err != nil {

@@ -50,20 +50,61 @@ type Config struct {
 	LostCounts   LostObserver    // may be nil
 }
 
-// Server implements csi.ControllerServer for one driver.
+// Server implements csi.ControllerServer for one driver. Its exported fields are the driver's other services.
 type Server struct {
 	csi.UnimplementedControllerServer
+	*catalog
+
+	Admin   *Admin
+	Orphans *OrphanSearch
+	Groups  *GroupSnapshots
+	Cleaner *Cleaner
+	Fencer  Fencer
+
+	origins origins
+	refused *refusals
+	cursors cursors
+}
+
+// catalog finds, reads and leases the records of one driver. All services of a driver share it.
+type catalog struct {
 	Config
+
 	flights   *keylock.Group
 	janitor   *janitor
-	flattener *flattener
-	refused   refusals
-	census    census
-	cursors   cursors
 	tally     tally
-
 	evictions evictions
 }
+
+// origins resolves the source of a clone, and records who reads a snapshot.
+type origins struct{ *catalog }
+
+// Admin reports on volumes and maintains them, for the commands that CSI does not have.
+type Admin struct {
+	*catalog
+
+	cleaner *Cleaner
+	refused *refusals
+}
+
+// OrphanSearch finds data without a record and records without data, and deletes them on request.
+type OrphanSearch struct {
+	*catalog
+
+	cleaner *Cleaner
+	census  census
+}
+
+// Cleaner finishes deletions, undoes late calls and flattens clones.
+type Cleaner struct {
+	*catalog
+
+	origins   origins
+	flattener *flattener
+}
+
+// Fencer blocklists the clients of a node that has lost a volume, and lifts the fence when that is safe.
+type Fencer struct{ *catalog }
 
 var _ csi.ControllerServer = (*Server)(nil)
 
@@ -76,7 +117,13 @@ func New(config Config) *Server {
 	if config.LookAgain == 0 {
 		config.LookAgain = choreRetryInterval
 	}
-	return &Server{Config: config, flights: keylock.NewGroup(workTimeout), janitor: newJanitor(), flattener: newFlattener()}
+	shared := &catalog{Config: config, flights: keylock.NewGroup(workTimeout), janitor: newJanitor()}
+	cleaner, refused := &Cleaner{catalog: shared, origins: origins{shared}, flattener: newFlattener()}, &refusals{}
+	return &Server{
+		catalog: shared, origins: origins{shared}, refused: refused, Cleaner: cleaner, Fencer: Fencer{shared},
+		Admin: &Admin{catalog: shared, cleaner: cleaner, refused: refused}, Orphans: &OrphanSearch{catalog: shared, cleaner: cleaner},
+		Groups: &GroupSnapshots{catalog: shared, cleaner: cleaner},
+	}
 }
 
 // Close stops the backend's background work, and waits for the operations in progress.
@@ -118,7 +165,7 @@ func (s *Server) ControllerGetCapabilities(
 }
 
 // connect connects to a cluster and returns its site. It uses the call's secrets, or the service's own credentials if the call has none.
-func (s *Server) connect(ctx context.Context, id storage.ClusterID, secrets map[string]string) (clustermap.Site, error) {
+func (s *catalog) connect(ctx context.Context, id storage.ClusterID, secrets map[string]string) (clustermap.Site, error) {
 	entry, err := s.Clusters.Cluster(id)
 	if err != nil {
 		return clustermap.Site{}, err
@@ -141,7 +188,7 @@ func (s *Server) connect(ctx context.Context, id storage.ClusterID, secrets map[
 // retryWithNewCaps runs work on a cluster. If the cluster denies access, it retries once on a new connection, because the user's caps may
 // have changed since the old one was opened.
 func retryWithNewCaps[A any](
-	ctx context.Context, s *Server, id storage.ClusterID, secrets map[string]string, work func(clustermap.Site) (A, error),
+	ctx context.Context, s *catalog, id storage.ClusterID, secrets map[string]string, work func(clustermap.Site) (A, error),
 ) (A, error) {
 	for again := false; ; again = true {
 		site, err := s.connect(ctx, id, secrets)
@@ -158,25 +205,25 @@ func retryWithNewCaps[A any](
 
 // store returns the store for this driver's volume records on the site. The snapshots and groups methods return the stores for the other
 // kinds of record. Each RADOS namespace of a shared cluster has its own set of records.
-func (s *Server) store(site clustermap.Site) *record.Store {
+func (s *catalog) store(site clustermap.Site) *record.Store {
 	return s.evicting(site, record.NewStore(s.objects(site, ""), s.Owner))
 }
 
-func (s *Server) snapshots(site clustermap.Site) *record.Store {
+func (s *catalog) snapshots(site clustermap.Site) *record.Store {
 	return s.evicting(site, record.NewStore(s.objects(site, record.SnapshotSuffix), s.Owner))
 }
 
-func (s *Server) groups(site clustermap.Site) *record.Store {
+func (s *catalog) groups(site clustermap.Site) *record.Store {
 	return s.evicting(site, record.NewStore(s.objects(site, ":groups"), s.Owner))
 }
 
-func (s *Server) objects(site clustermap.Site, suffix string) ceph.Objects {
+func (s *catalog) objects(site clustermap.Site, suffix string) ceph.Objects {
 	return observedObjects{site.Cluster.Objects(record.Pool, s.namespace(site)+suffix), s.tally.changed}
 }
 
 // evicting configures the RBD driver's record store to blocklist a controller that lost its lease, before another controller continues the
 // work. Blocklisting would not help for CephFS, because the manager does the work and ignores the blocklist.
-func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Store {
+func (s *catalog) evicting(site clustermap.Site, store *record.Store) *record.Store {
 	if s.Backend.Driver() != storage.RBD {
 		return store
 	}
@@ -192,13 +239,13 @@ func (s *Server) evicting(site clustermap.Site, store *record.Store) *record.Sto
 	})
 }
 
-func (s *Server) namespace(site clustermap.Site) string {
+func (s *catalog) namespace(site clustermap.Site) string {
 	return record.Namespace(s.Backend.Driver(), site.Entry.RadosNamespace)
 }
 
 // handle parses the ID of a volume or snapshot of this driver. The error is fault.Invalid for an empty ID, and fault.NotFound for an ID
 // that this driver did not issue.
-func (s *Server) handle(id string) (volumeid.Handle, error) {
+func (s *catalog) handle(id string) (volumeid.Handle, error) {
 	if id == "" {
 		return volumeid.Handle{}, fault.New(fault.Invalid, "the id is missing")
 	}
@@ -214,7 +261,7 @@ func (s *Server) handle(id string) (volumeid.Handle, error) {
 
 // find reads a volume's record without taking its lease. It returns fault.NotFound if the volume does not exist or its incarnation differs
 // from the handle's.
-func (s *Server) find(ctx context.Context, h volumeid.Handle, secrets map[string]string) (clustermap.Site, *record.Record, error) {
+func (s *catalog) find(ctx context.Context, h volumeid.Handle, secrets map[string]string) (clustermap.Site, *record.Record, error) {
 	site, err := s.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return clustermap.Site{}, nil, err
@@ -242,7 +289,7 @@ func ofCluster(r *record.Record, id storage.ClusterID) bool {
 // edit runs fn on a ready volume's record while holding its lease. Calls for the same name run one at a time, with a context that outlives
 // the caller's.
 func edit[T any](
-	ctx context.Context, s *Server, h volumeid.Handle, secrets map[string]string,
+	ctx context.Context, s *catalog, h volumeid.Handle, secrets map[string]string,
 	fn func(context.Context, clustermap.Site, *record.Held) (T, error),
 ) (T, error) {
 	return keylock.Do(ctx, s.flights, h.NameHash, func(ctx context.Context) (T, error) {
@@ -267,6 +314,6 @@ func edit[T any](
 	})
 }
 
-func (s *Server) log(r *record.Record) *slog.Logger {
+func (s *catalog) log(r *record.Record) *slog.Logger {
 	return s.Log.With(logging.KeyDriver, r.Driver, logging.KeyName, r.Name, logging.KeyVolume, r.BackendName())
 }

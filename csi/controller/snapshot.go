@@ -98,7 +98,7 @@ func (s *Server) takeSnapshot(
 		return nil, err
 	}
 	if held.Record.State == record.Deleting {
-		if err := s.dropSnapshot(work, site, held); err != nil {
+		if err := s.Cleaner.dropSnapshot(work, site, held); err != nil {
 			return nil, held.Outcome(err)
 		}
 		return nil, fault.New(fault.Aborted, "an older, partly deleted snapshot named %q had to be removed first; retry the request", fresh.Name)
@@ -107,7 +107,7 @@ func (s *Server) takeSnapshot(
 		return held.Record, nil
 	}
 	if err := held.Outcome(s.finishSnapshot(work, site, held)); err != nil {
-		s.recheckCreation(ctx, site, key, held)
+		s.Cleaner.recheckCreation(ctx, site, key, held)
 		return nil, err
 	}
 	s.log(held.Record).Info("snapshot taken", "of", fresh.Origin.Handle)
@@ -115,7 +115,7 @@ func (s *Server) takeSnapshot(
 }
 
 // describeSnapshot completes a snapshot's record from its volume's record.
-func (s *Server) describeSnapshot(ctx context.Context, site clustermap.Site, fresh *record.Record, source volumeid.Handle) error {
+func (s *catalog) describeSnapshot(ctx context.Context, site clustermap.Site, fresh *record.Record, source volumeid.Handle) error {
 	volume, err := s.readRecord(ctx, site, record.KindVolume, source)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held 
 		return err
 	})
 	if err == nil {
-		enableLockIfIdle(ctx, s, site, held.Record)
+		enableLockIfIdle(ctx, s.catalog, site, held.Record)
 		held.Record.State = record.Ready
 		if err := held.Finish(ctx); err != nil {
 			return err
@@ -174,7 +174,7 @@ func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held 
 	if isTransient(err) {
 		return err
 	}
-	if undo := s.dropSnapshot(ctx, site, held); undo != nil {
+	if undo := s.Cleaner.dropSnapshot(ctx, site, held); undo != nil {
 		return fault.New(fault.Unavailable, "%v; rollback: %v", err, undo)
 	}
 	return finalIfExhausted(err)
@@ -183,7 +183,7 @@ func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held 
 // withVolumeLease runs work while holding the lease on the source volume of a snapshot or clone. Without that lease, a concurrent deletion
 // could move the image to the trash together with the new snapshot. The snapshot's or clone's lease is always taken first. This cannot
 // deadlock, because a volume never waits for its own snapshots or clones.
-func (s *Server) withVolumeLease(ctx context.Context, site clustermap.Site, r *record.Record, work func(context.Context) error) error {
+func (s *catalog) withVolumeLease(ctx context.Context, site clustermap.Site, r *record.Record, work func(context.Context) error) error {
 	h, err := s.handle(r.Origin.Handle)
 	if err != nil {
 		return err
@@ -244,13 +244,13 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 			return nil, fault.New(fault.Invalid,
 				"snapshot %q is part of a group snapshot and can only be deleted with it: delete the group snapshot %s", held.Record.Name, group)
 		}
-		if err := checkUnused(work, s, site, held.Record); err != nil {
+		if err := checkUnused(work, s.catalog, site, held.Record); err != nil {
 			return nil, err
 		}
 		if err := s.checkDeletionOfSnapshot(work, site, held.Record); err != nil {
 			return nil, err
 		}
-		if err := s.dropSnapshot(work, site, held); err != nil {
+		if err := s.Cleaner.dropSnapshot(work, site, held); err != nil {
 			return nil, held.Outcome(err)
 		}
 		s.log(held.Record).Info("snapshot deleted")
@@ -259,7 +259,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 }
 
 // dropSnapshot removes a snapshot, whatever its state, and then removes its record.
-func (s *Server) dropSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (s *Cleaner) dropSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	before := held.Record.State
 	if before != record.Deleting {
 		held.Record.State = record.Deleting
@@ -294,7 +294,7 @@ func (s *Server) GetSnapshot(ctx context.Context, request *csi.GetSnapshotReques
 
 // findSnapshot reads a snapshot's record. It returns fault.NotFound if the snapshot does not exist or its incarnation differs from the
 // handle's.
-func (s *Server) findSnapshot(ctx context.Context, h volumeid.Handle, secrets map[string]string) (*record.Record, error) {
+func (s *catalog) findSnapshot(ctx context.Context, h volumeid.Handle, secrets map[string]string) (*record.Record, error) {
 	site, err := s.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return nil, err

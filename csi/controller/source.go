@@ -21,7 +21,7 @@ import (
 const backingSnapshot = "backingSnapshot"
 
 // originOf returns the source that a request names, or nil for an empty volume.
-func (s *Server) originOf(source *csi.VolumeContentSource) (*record.Origin, error) {
+func (s *origins) originOf(source *csi.VolumeContentSource) (*record.Origin, error) {
 	var kind, id string
 	switch {
 	case source == nil:
@@ -74,7 +74,7 @@ func checkReadOnly(parameters map[string]string, origin *record.Origin, capabili
 
 // resolve completes the new volume's record from the source's record. It fills in the volume from which the data originally came, the file
 // system and the size. The new volume may be larger than its source.
-func (s *Server) resolve(ctx context.Context, site clustermap.Site, fresh *record.Record, requested *csi.CapacityRange) error {
+func (s *origins) resolve(ctx context.Context, site clustermap.Site, fresh *record.Record, requested *csi.CapacityRange) error {
 	h, err := s.handle(fresh.Origin.Handle)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (s *Server) resolve(ctx context.Context, site clustermap.Site, fresh *recor
 }
 
 // explainMissingSource adds the cause to the error of a copy whose source has a record, but no data.
-func (s *Server) explainMissingSource(ctx context.Context, site clustermap.Site, origin *record.Origin, failure error) error {
+func (s *origins) explainMissingSource(ctx context.Context, site clustermap.Site, origin *record.Origin, failure error) error {
 	if origin == nil || !errors.Is(failure, fault.NotFound) {
 		return failure
 	}
@@ -173,7 +173,7 @@ func blockUnknown(source *record.Record) bool {
 
 // addSnapshotUser adds the snapshot-backed volume r to the users listed in its snapshot's record, and removeSnapshotUser removes it. The
 // volume's lease is taken before the snapshot's.
-func (s *Server) addSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
+func (s *origins) addSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	return s.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
 		if snapshot.State != record.Ready {
 			return fault.New(fault.NotFound, "snapshot %s is %s", r.Origin.Handle, snapshot.State)
@@ -185,7 +185,7 @@ func (s *Server) addSnapshotUser(ctx context.Context, site clustermap.Site, r *r
 	})
 }
 
-func (s *Server) removeSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
+func (s *origins) removeSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	err := s.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
 		snapshot.Users = slices.DeleteFunc(snapshot.Users, func(user string) bool { return user == r.Incarnation })
 		return nil
@@ -197,7 +197,7 @@ func (s *Server) removeSnapshotUser(ctx context.Context, site clustermap.Site, r
 }
 
 // editOrigin changes the record of r's source, under its lease.
-func (s *Server) editOrigin(ctx context.Context, site clustermap.Site, r *record.Record, change func(*record.Record) error) error {
+func (s *origins) editOrigin(ctx context.Context, site clustermap.Site, r *record.Record, change func(*record.Record) error) error {
 	h, err := s.handle(r.Origin.Handle)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ const capsInterval = time.Minute
 
 // WatchCaps reports, from the start, each cluster in which the service's own Ceph user cannot copy CephFS volumes. It stops checking a
 // cluster once the user can.
-func (s *Server) WatchCaps(ctx context.Context, report func(cluster storage.ClusterID, areMissing bool)) error {
+func (s *Admin) WatchCaps(ctx context.Context, report func(cluster storage.ClusterID, areMissing bool)) error {
 	areMissing := map[storage.ClusterID]bool{}
 	for ok := s.Backend.Driver() == storage.CephFS; ok; ok = wait.For(ctx, capsInterval) {
 		clusters, _ := s.Clusters.Clusters() // a metric reports an unreadable map

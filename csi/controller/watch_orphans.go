@@ -39,7 +39,7 @@ type census struct {
 }
 
 // Summary returns the result of the last search, without searching.
-func (s *Server) Summary() volumeapi.Summary {
+func (s *OrphanSearch) Summary() volumeapi.Summary {
 	s.census.mu.Lock()
 	defer s.census.mu.Unlock()
 	summary := s.census.last
@@ -49,7 +49,7 @@ func (s *Server) Summary() volumeapi.Summary {
 
 // WatchOrphans searches periodically until ctx is done. After an incomplete search, it retries with a growing pause. It
 // deletes nothing.
-func (s *Server) WatchOrphans(ctx context.Context) error {
+func (s *OrphanSearch) WatchOrphans(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
 	recheck := time.NewTicker(lostScanInterval)
@@ -82,7 +82,7 @@ func (s *Server) WatchOrphans(ctx context.Context) error {
 }
 
 // count stores the result of a search.
-func (s *Server) count(list []volumeapi.Orphan) {
+func (s *OrphanSearch) count(list []volumeapi.Orphan) {
 	byKind := map[string]int{}
 	for _, kind := range volumeapi.OrphanKinds() {
 		byKind[kind] = 0

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
@@ -29,11 +30,9 @@ const (
 
 // Run removes the expired snapshots of exports until ctx is done.
 func (s *Server) Run(ctx context.Context, log *slog.Logger) {
-	for wait := firstSweep; ; wait = sweepInterval {
-		select {
-		case <-ctx.Done():
+	for pause := firstSweep; ; pause = sweepInterval {
+		if !wait.For(ctx, pause) {
 			return
-		case <-time.After(wait):
 		}
 		if err := s.Expire(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			log.Warn("cannot remove all snapshots of interrupted exports; will retry in a day", logging.KeyError, err)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
@@ -103,9 +104,7 @@ func (s *Store) Hold(ctx context.Context, key string) (work context.Context, hel
 		if !errors.Is(err, fault.Busy) {
 			return nil, nil, err
 		}
-		select {
-		case <-time.After(contentionPause):
-		case <-ctx.Done():
+		if !wait.For(ctx, contentionPause) {
 			return nil, nil, fmt.Errorf("wait for the volume record %s, which another controller has locked: %w", key, ctx.Err())
 		}
 	}

@@ -27,7 +27,7 @@ func (c *Client) CheckedRecords(ctx context.Context) ([]Record, error) {
 }
 
 func (c *Client) allRecords(ctx context.Context, path string) ([]Record, error) {
-	all, err := callJSON[Inventory](ctx, c, http.MethodGet, path, nil)
+	all, err := c.rpc.Call[Inventory](ctx, http.MethodGet, path, nil)
 	if err == nil {
 		err = Incomplete(all.Problems)
 	}

@@ -22,12 +22,14 @@ const idleImages = 16
 func NewImagesClient(socket string) *Client {
 	transport := jsonrpc.UnixTransport(socket)
 	transport.MaxIdleConnsPerHost, transport.WriteBufferSize, transport.ReadBufferSize = idleImages, 64<<10, 64<<10
-	return &Client{socket, &http.Client{Transport: transport}}
+	c := NewClient(socket)
+	c.rpc.HTTP.Transport = transport
+	return c
 }
 
 // Look looks up an image by name and describes it.
 func (c *Client) Look(ctx context.Context, name ImageName) (ImageLook, error) {
-	return callJSON[ImageLook](ctx, c, http.MethodPost, PathImageLook, name)
+	return c.rpc.Call[ImageLook](ctx, http.MethodPost, PathImageLook, name)
 }
 
 // Session represents an image that the CSI services hold open for the caller.
@@ -68,12 +70,8 @@ func (c *Client) Export(ctx context.Context, r ExportRequest) (*Session, ExportS
 
 // startSession reads the first line of a session's response, and leaves the connection open.
 func (c *Client) startSession(ctx context.Context, path string, request, reply any) (*Session, error) {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return nil, fmt.Errorf("encode request: %w", err)
-	}
 	held, cancel := context.WithCancel(ctx)
-	response, err := c.send(held, http.MethodPost, path, body, "") //nolint:bodyclose // the session closes it
+	response, err := c.rpc.Open(held, http.MethodPost, path, request) //nolint:bodyclose // the session closes it
 	if err != nil {
 		cancel()
 		return nil, err
@@ -93,7 +91,7 @@ func (c *Client) startSession(ctx context.Context, path string, request, reply a
 func (s *Session) Close() error {
 	s.cancel()
 	err := s.body.Close()
-	s.client.http.CloseIdleConnections()
+	s.client.rpc.HTTP.CloseIdleConnections()
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}
@@ -106,17 +104,15 @@ func (s *Session) data(offset int64, length int) string {
 
 // Write puts a chunk into the image; sum is its SHA-256.
 func (s *Session) Write(ctx context.Context, offset int64, data []byte, sum [sha256.Size]byte) error {
-	response, err := s.client.send(ctx, http.MethodPut, s.data(offset, len(data)), data, hex.EncodeToString(sum[:]))
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, response.Body) // so that the connection can be reused
-	return errors.Join(err, response.Body.Close())
+	chunk := jsonrpc.Raw{Data: data, Header: http.Header{}}
+	chunk.Header.Set(HeaderSum, hex.EncodeToString(sum[:]))
+	_, err := s.client.rpc.Fetch(ctx, http.MethodPut, s.data(offset, len(data)), chunk)
+	return err
 }
 
 // Read fills p from the image. A checksum mismatch returns fault.Aborted.
 func (s *Session) Read(ctx context.Context, p []byte, offset int64) error {
-	response, err := s.client.send(ctx, http.MethodGet, s.data(offset, len(p)), nil, "")
+	response, err := s.client.rpc.Open(ctx, http.MethodGet, s.data(offset, len(p)), nil)
 	if err != nil {
 		return err
 	}
@@ -132,23 +128,21 @@ func (s *Session) Read(ctx context.Context, p []byte, offset int64) error {
 
 // Extents lists the allocated extents in a range of the image, in order.
 func (s *Session) Extents(ctx context.Context, offset, length int64) ([]ImageExtent, error) {
-	return callJSON[[]ImageExtent](ctx, s.client, http.MethodGet, fmt.Sprintf("%s?session=%s&offset=%d&length=%d",
+	return s.client.rpc.Call[[]ImageExtent](ctx, http.MethodGet, fmt.Sprintf("%s?session=%s&offset=%d&length=%d",
 		PathExtents, s.id, offset, length), nil)
 }
 
 // Keep stores the progress of the session.
 func (s *Session) Keep(ctx context.Context, m ImageMark) error {
-	_, err := callJSON[struct{}](ctx, s.client, http.MethodPost, PathImageKeep, KeepRequest{s.id, m})
-	return err
+	return s.client.rpc.Post(ctx, PathImageKeep, KeepRequest{s.id, m})
 }
 
 // Compare reads a range of the image back and verifies it.
 func (s *Session) Compare(ctx context.Context, from, to int64, chunks []ImageChunk) error {
-	_, err := callJSON[struct{}](ctx, s.client, http.MethodPost, PathCompare, CompareRequest{s.id, from, to, chunks})
-	return err
+	return s.client.rpc.Post(ctx, PathCompare, CompareRequest{s.id, from, to, chunks})
 }
 
 // Finish renames a completely imported image, or removes the snapshot that an export took.
 func (s *Session) Finish(ctx context.Context) (ImageFinished, error) {
-	return callJSON[ImageFinished](ctx, s.client, http.MethodPost, PathImageFinish, SessionRequest{s.id})
+	return s.client.rpc.Call[ImageFinished](ctx, http.MethodPost, PathImageFinish, SessionRequest{s.id})
 }

@@ -50,7 +50,7 @@ func (c *Client) Lookup(ctx context.Context, q Query) ([]Record, error) {
 		"kind": {q.Kind}, "name": {q.Name}, "driver": {string(q.Driver)},
 		"adopted": {strconv.FormatBool(q.Adopted)}, "condition": {strconv.FormatBool(q.Condition)},
 	}
-	all, err := callJSON[Inventory](ctx, c, http.MethodGet, PathRecords+"?"+parameters.Encode(), nil)
+	all, err := c.rpc.Call[Inventory](ctx, http.MethodGet, PathRecords+"?"+parameters.Encode(), nil)
 	found := slices.DeleteFunc(all.Records, func(r Record) bool { // callers delete what is found, so the service is not trusted
 		return r.Kind != q.Kind || r.Name != q.Name && r.ID != q.Name || q.Driver != "" && r.Driver != q.Driver
 	})
@@ -82,5 +82,5 @@ type Counts struct {
 
 // Counts counts the volumes. It reads only the records that have changed since the last call.
 func (c *Client) Counts(ctx context.Context) (Counts, error) {
-	return callJSON[Counts](ctx, c, http.MethodGet, PathCounts, nil)
+	return c.rpc.Call[Counts](ctx, http.MethodGet, PathCounts, nil)
 }

@@ -29,7 +29,7 @@ type RolledBack struct {
 
 // Rollback gives a volume that no node uses the content of one of its snapshots.
 func (c *Client) Rollback(ctx context.Context, request RollbackRequest) (RolledBack, error) {
-	return callJSON[RolledBack](ctx, c, http.MethodPost, PathRollback, request)
+	return c.rpc.Call[RolledBack](ctx, http.MethodPost, PathRollback, request)
 }
 
 // HadID reports whether the ID is the record's, or was before a rollback.

@@ -3,20 +3,14 @@ package ceph
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"time"
-
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
 // ImageLease is the name of the lease that guards formatting and resizing an image. The lease is taken on the image's ImageObject.
 const ImageLease = "holdfast.mkfs"
 
-const (
-	imageLeaseTTL   = 30 * time.Second
-	imageLeasePause = 500 * time.Millisecond // the pause between attempts to take a lease that another client holds
-)
+const imageLeaseTTL = 30 * time.Second
 
 // ImageDirectory is the object that lists the images of a pool and namespace. It is created with the first image (rbd(8), "rbd_directory").
 const ImageDirectory = "rbd_directory"
@@ -28,27 +22,16 @@ func ImageObject(image string) string { return "rbd_id." + image }
 // lease is lost. The Objects handle must be for the image's pool and namespace. The holder is a description of the caller that is shown to
 // users. Callers that use different lease names, such as ImageLease, do not block each other.
 func HoldImage(ctx context.Context, name string, objects Objects, image, holder string, work func(context.Context) error) error {
-	object := ImageObject(image)
-	lease := Lease{Name: name, Cookie: rand.Text(), Description: holder, TTL: imageLeaseTTL}
-	for {
-		err := objects.Lock(ctx, object, lease)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, fault.Busy) {
-			return fmt.Errorf("lock image %s: %w", image, err)
-		}
-		select {
-		case <-time.After(imageLeasePause):
-		case <-ctx.Done():
-			return fmt.Errorf("lock image %s, which another client has locked: %w", image, ctx.Err())
-		}
+	isBusy := false
+	hold := Hold{
+		Objects: objects, Object: ImageObject(image), Waiting: func() { isBusy = true },
+		Lease: Lease{Name: name, Cookie: rand.Text(), Description: holder, TTL: imageLeaseTTL},
 	}
-	kept, keeper := Keep(ctx, objects, object, lease)
-	defer keeper.Release(ctx, false)
-	err := work(kept)
-	if lost := keeper.Lost(); err != nil && lost != nil {
-		return errors.Join(lost, err)
+	switch err := hold.Take(ctx); {
+	case err != nil && isBusy && ctx.Err() != nil:
+		return fmt.Errorf("lock image %s, which another client has locked: %w", image, ctx.Err())
+	case err != nil:
+		return fmt.Errorf("lock image %s: %w", image, err)
 	}
-	return err
+	return hold.Run(ctx, work)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
@@ -98,7 +99,7 @@ func clientsDir(cmd *cobra.Command, names ...string) (string, error) {
 
 // withUpHint adds the next step to the error of a call to a supervisor that is not running.
 func withUpHint(cmd *cobra.Command, err error) error {
-	if errors.Is(err, fault.Unavailable) {
+	if errors.Is(err, jsonrpc.ErrNotRunning) {
 		return fmt.Errorf("%w: run `%s up` first", err, self(cmd))
 	}
 	return err

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
@@ -299,10 +300,8 @@ func watchPlan(ctx context.Context, c *coordinatorapi.Client, id string, report 
 				return err
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, watchRetryDelay) {
 			return ctx.Err()
-		case <-time.After(watchRetryDelay):
 		}
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
@@ -92,10 +92,8 @@ func requestPlan(
 		if !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 			return m, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, watchRetryDelay) {
 			return nil, err
-		case <-time.After(watchRetryDelay):
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms/keyexport"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -155,7 +156,7 @@ func checkExportPlace(path, dir string) error {
 func exportKeys(cmd *cobra.Command, dir, path string) error {
 	client, messages := supervisorapi.NewClient(dir), cmd.ErrOrStderr()
 	content, err := client.Keys(cmd.Context())
-	if errors.Is(err, fault.Unavailable) {
+	if errors.Is(err, jsonrpc.ErrNotRunning) {
 		return fmt.Errorf("%w: the keys of OSDs are stored in the monitors, so run `%s up` first", err, self(cmd))
 	}
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -73,12 +73,11 @@ func callUI[Response any](cmd *cobra.Command, path string, request any) (respons
 	if err != nil {
 		return response, err
 	}
-	supervisor := model.Client{HTTP: jsonrpc.NewUnixClient(supervisorapi.Socket(dir)), URL: "http://supervisor", Peer: "the supervisor"}
-	response, err = model.Call[Response](cmd.Context(), supervisor, path, request)
+	response, err = supervisorapi.RPC(dir).Call[Response](cmd.Context(), http.MethodPost, path, request)
 	switch {
 	case errors.Is(err, os.ErrPermission):
 		return response, fault.New(fault.Denied, "only root can manage the web page of the cluster in %s: use sudo", dir)
-	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, jsonrpc.ErrNotRunning):
 		return response, fault.New(fault.NotFound, "no cluster is running in %s: `%s up` starts it", dir, self(cmd))
 	}
 	return response, err

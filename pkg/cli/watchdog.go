@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/listen"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
@@ -48,10 +49,8 @@ func runWatchdog(cmd *cobra.Command, _ []string) error {
 			}
 			w.recordStart(time.Now())
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, watchdogInterval) {
 			return nil
-		case <-time.After(watchdogInterval):
 		}
 	}
 }

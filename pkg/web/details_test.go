@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
@@ -130,7 +131,9 @@ func TestADownloadIsNeverRenderedAndNeverLooksCompleteAfterAnError(t *testing.T)
 	s := fineSite(t)
 	backend := httptest.NewServer(model.Handler(s))
 	defer backend.Close()
-	s.Backend = model.Client{HTTP: backend.Client(), URL: backend.URL}
+	s.Backend = model.Client{Client: jsonrpc.Client{
+		HTTP: backend.Client(), URL: backend.URL,
+	}}
 	cookie, content := s.logIn(Admin), "<html>\xff"+strings.Repeat("x", 20_000)
 	target := link("download", "path", content)
 	w := s.request(target, nil, "Cookie", cookie)

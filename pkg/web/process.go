@@ -109,7 +109,9 @@ const (
 
 func dialBackend(o Options, log *slog.Logger) (model.Backend, error) {
 	if socket, isLocal := strings.CutPrefix(o.Backend, "unix://"); isLocal {
-		return model.Client{HTTP: jsonrpc.NewUnixClient(socket), URL: "http://supervisor", Peer: "the supervisor"}, nil
+		return model.Client{Client: jsonrpc.Client{
+			HTTP: jsonrpc.NewUnixClient(socket), Peer: "the supervisor",
+		}}, nil
 	}
 	if !strings.HasPrefix(o.Backend, "https://") || o.BackendCerts == "" {
 		return nil, fault.New(fault.Invalid, "--backend %q: want unix://PATH, or https://HOST:PORT with --backend-certs", o.Backend)
@@ -134,5 +136,7 @@ func dialBackend(o Options, log *slog.Logger) (model.Backend, error) {
 			}
 		},
 	}
-	return model.Client{HTTP: &http.Client{Transport: transport}, URL: strings.TrimSuffix(o.Backend, "/"), Peer: "the operator"}, nil
+	return model.Client{Client: jsonrpc.Client{
+		HTTP: &http.Client{Transport: transport}, URL: strings.TrimSuffix(o.Backend, "/"), Peer: "the operator",
+	}}, nil
 }

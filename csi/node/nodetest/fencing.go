@@ -120,7 +120,7 @@ func (b *bench) clientsInNote(v *volume, of string) []fence.Client {
 // checkFencesLifted sweeps the fences, and checks that the volume has none left.
 func (a *testController) checkFencesLifted(v *volume, was []fence.Client) {
 	a.b.t.Helper()
-	a.b.must(a.SweepFences(a.b.t.Context()))
+	a.b.must(a.Fencer.SweepFences(a.b.t.Context()))
 	if c := a.condition(v); strings.Contains(c, "fenced") {
 		a.b.t.Errorf("the node has released the volume, but the condition is still: %s", c)
 	}

@@ -51,7 +51,7 @@ func (x *session) sums(ctx context.Context, p peerState, r sumsRequest) ([][]byt
 		return nil, fault.New(fault.Invalid, "the request for checksums is invalid")
 	}
 	m, _, err := load[mirror](ctx, x.store, mirrorKey(p.Name, r.ID))
-	j := &job{session: x, m: m}
+	j := &job{access: x.access, m: m}
 	if err == nil && m.Role == standby {
 		err = j.findVolume(ctx)
 	}
@@ -87,7 +87,7 @@ func (j *job) compare(ctx context.Context, p point, from uint64, part float64) (
 		group.Go(func() (err error) {
 			both, cancel := context.WithTimeout(both, stallTimeout)
 			defer cancel()
-			other, err = call(both, j.Service, j.m.Peer, callSums, sumsRequest{j.m.ID, p.Key, next, count})
+			other, err = call(both, j.shared, j.m.Peer, callSums, sumsRequest{j.m.ID, p.Key, next, count})
 			return err
 		})
 		err = group.Wait()

@@ -17,11 +17,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // job works on one mirror, under its lease.
 type job struct {
-	*session
+	*access
 
 	m mirror
 	// peer is nil if it was removed, and volume if it does not exist.
@@ -33,7 +34,7 @@ type job struct {
 
 func (x *session) withMirror(ctx context.Context, key string, mayWait bool, do func(*job, context.Context) error) error {
 	return x.hold(ctx, key, mayWait, func(ctx context.Context) error {
-		j := &job{session: x}
+		j := &job{access: x.access}
 		known, _, err := load[index](ctx, x.store, indexObject)
 		if err == nil {
 			j.m, err = x.edit(ctx, key, func(*mirror) error { return nil })
@@ -92,10 +93,8 @@ func (j *job) interruptible(ctx context.Context, work func(context.Context) erro
 	key, was, link := j.m.key(), j.m.Role, *j.peer
 	watcher.Go(func() {
 		for {
-			select {
-			case <-ctx.Done():
+			if !wait.For(ctx, 2*time.Second) {
 				return
-			case <-time.After(2 * time.Second):
 			}
 			m, _, err := load[mirror](ctx, j.store, key)
 			known, _, unread := load[index](ctx, j.store, indexObject)

@@ -34,7 +34,7 @@ func TestExpiryReportsAFailedDeletionUnlessTheSnapshotIsInUse(t *testing.T) {
 	fake.AddPool(record.Pool)
 	c := fake.Connect()
 	csi := &failingController{deletions: []error{fault.Precondition, fault.Denied, nil, fault.Busy, nil}}
-	j := &job{session: &session{New(Config{Now: time.Now}), newStore(c, "test"), volumes.Cluster{Ceph: c}, csi, nil}}
+	j := &job{access: &access{New(Config{Now: time.Now}).shared, newStore(c, "test"), volumes.Cluster{Ceph: c}, csi, nil}}
 	j.m.ID = "a"
 	records := record.NewStore(c.Objects(record.Pool, record.Namespace(storage.RBD, "")+record.SnapshotSuffix), "test")
 	for _, name := range []string{"cloned", "failing", "unused"} {
@@ -62,7 +62,7 @@ func TestExpiryReportsAFailedDeletionUnlessTheSnapshotIsInUse(t *testing.T) {
 }
 
 func TestConnectingFailsWithoutThePeersCSIServices(t *testing.T) {
-	x := &session{Service: New(Config{}), csi: &failingController{}}
+	x := &session{&access{shared: New(Config{}).shared, csi: &failingController{}}}
 	if _, err := x.hello(t.Context(), peerState{}, true); !errors.Is(err, fault.Denied) {
 		t.Error(err)
 	}

@@ -63,22 +63,28 @@ const (
 
 // Service runs the mirrors of one cluster.
 type Service struct {
+	*shared
+
+	// running has the keys of the mirrors that have a job, and slots a channel for each peer that limits its jobs.
+	running sync.Map
+	slots   sync.Map
+}
+
+// shared has the settings and links that all jobs and calls use.
+type shared struct {
 	Config
 
 	links *links
 	meter meter
 	known lastView
 	loop  wait.Loop
-	// running has the keys of the mirrors that have a job, and slots a channel for each peer that limits its jobs.
-	running sync.Map
-	slots   sync.Map
 	// admitting keeps two new copies from getting the same name, or exceeding their limit together.
 	admitting sync.Mutex
 }
 
 // New returns a service that does nothing until Run is called.
 func New(c Config) *Service {
-	s := &Service{Config: c, loop: wait.NewLoop()}
+	s := &Service{shared: &shared{Config: c, loop: wait.NewLoop()}}
 	s.links = newLinks(c.Keys, s.handlerFor, s.loop.Wake)
 	return s
 }
@@ -92,7 +98,7 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // advice chooses the words for this kind of cluster.
-func (s *Service) advice(onMachines, onKubernetes string) string {
+func (s *shared) advice(onMachines, onKubernetes string) string {
 	if s.IsKubernetes {
 		return onKubernetes
 	}
@@ -147,7 +153,7 @@ func (s *Service) startLocalWork(ctx context.Context, jobs *sync.WaitGroup, m mi
 }
 
 // updateLinks reads the state, and gives this machine the links that it describes.
-func (s *Service) updateLinks(ctx context.Context) (v view, err error) {
+func (s *shared) updateLinks(ctx context.Context) (v view, err error) {
 	s.links.updating.Lock() // an older state must not be applied after a newer one
 	defer s.links.updating.Unlock()
 	if v, err = s.refresh(ctx); err != nil {
@@ -163,9 +169,12 @@ func (s *Service) updateLinks(ctx context.Context) (v view, err error) {
 	return v, nil
 }
 
-// session has the connections for one job or call.
-type session struct {
-	*Service
+// session handles one command, or one call of a peer.
+type session struct{ *access }
+
+// access has the connections for one job or call.
+type access struct {
+	*shared
 	store
 
 	volumes  volumes.Cluster
@@ -189,5 +198,5 @@ func (s *Service) withSession(ctx context.Context, do func(*session) error) erro
 	}
 	defer client.Close()
 	holder := "mirror on " + s.Machine
-	return do(&session{s, newStore(c, holder), volumes.Cluster{Ceph: c, Holder: holder}, client, func(string) {}})
+	return do(&session{&access{s.shared, newStore(c, holder), volumes.Cluster{Ceph: c, Holder: holder}, client, func(string) {}}})
 }

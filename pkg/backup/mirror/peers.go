@@ -200,7 +200,7 @@ func (x *session) connect(ctx context.Context, request mirrorapi.PeerRequest) (n
 	v, err := x.storePeer(ctx, p)
 	if err == nil {
 		err = retryFor(ctx, connectTimeout, func(ctx context.Context) error {
-			_, err := call(ctx, x.Service, p.Name, callHello, true)
+			_, err := call(ctx, x.shared, p.Name, callHello, true)
 			return err
 		})
 	}
@@ -259,7 +259,7 @@ func retryFor(ctx context.Context, limit time.Duration, attempt func(context.Con
 	}, func(error) bool { return true })
 }
 
-func (x *session) errNoPeer(name string) error {
+func (x *access) errNoPeer(name string) error {
 	return fault.New(fault.NotFound, "peer %q does not exist: `%s` lists the peers", name,
 		x.advice(x.Command("mirror", "status"), "kubectl get mirrorpeers --all-namespaces"))
 }

@@ -156,7 +156,7 @@ func printable(untrusted string) string {
 }
 
 // call calls a peer.
-func call[Q, A any](ctx context.Context, s *Service, name string, method jsonrpc.Method[Q, A], request Q) (response A, err error) {
+func call[Q, A any](ctx context.Context, s *shared, name string, method jsonrpc.Method[Q, A], request Q) (response A, err error) {
 	client, err := s.links.client(name)
 	if err == nil {
 		response, err = method.Call(ctx, client, request)
@@ -170,7 +170,7 @@ func call[Q, A any](ctx context.Context, s *Service, name string, method jsonrpc
 func (j *job) askPeer(ctx context.Context) (side, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	other, err := call(ctx, j.Service, j.m.Peer, callState, j.m.ID)
+	other, err := call(ctx, j.shared, j.m.Peer, callState, j.m.ID)
 	other.Term = min(other.Term, maxTerm)
 	return other, err
 }
@@ -203,7 +203,7 @@ func (s *Service) handlerFor(caller peerState) http.Handler {
 			return side{}, errNoMirror
 		}
 		m, _, err := load[mirror](ctx, x.store, mirrorKey(p.Name, id))
-		j := &job{session: x, m: m}
+		j := &job{access: x.access, m: m}
 		if err == nil && m.Role == primary {
 			err = j.findVolume(ctx)
 		}
@@ -271,7 +271,7 @@ func (x *session) hello(ctx context.Context, caller peerState, callBack bool) (n
 	if callBack {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		_, err = call(ctx, x.Service, caller.Name, callHello, false)
+		_, err = call(ctx, x.shared, caller.Name, callHello, false)
 		err = errors.Join(err, x.csi.Probe(ctx))
 	}
 	return none, err

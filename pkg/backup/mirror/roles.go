@@ -108,7 +108,7 @@ func (x *session) checkOnlyPrimary(ctx context.Context, m mirror, isForced bool)
 	if isForced {
 		return nil
 	}
-	other, err := (&job{session: x, m: m}).askPeer(ctx)
+	other, err := (&job{access: x.access, m: m}).askPeer(ctx)
 	if err != nil {
 		return x.adviseForce(fault.New(fault.Unavailable, "%v", err), "If that cluster is lost")
 	}
@@ -137,7 +137,7 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 	}
 	var other side
 	if err = x.requireLink(ctx, v, m); err == nil {
-		other, err = (&job{session: x, m: m}).askPeer(ctx)
+		other, err = (&job{access: x.access, m: m}).askPeer(ctx)
 	}
 	if err == nil && (other.Role == "" || other.IsStopped) {
 		return x.errNoLongerMirrored(m, x.adviceOnSuccessor(v, m))
@@ -152,12 +152,12 @@ func (x *session) checkPromotion(ctx context.Context, v view, m mirror, isForced
 	return err
 }
 
-func (s *Service) errNoLongerMirrored(m mirror, advice string) error {
+func (s *shared) errNoLongerMirrored(m mirror, advice string) error {
 	err := fault.New(fault.Precondition, "peer %s no longer mirrors the volume%s", m.Peer, advice)
 	return s.adviseForce(err, "To use this copy as it is")
 }
 
-func (s *Service) adviseForce(err error, when string) error {
+func (s *shared) adviseForce(err error, when string) error {
 	return fault.Advise(err, "force-promotion", ". %s, %s", when, s.advice("add --force", "create a VolumeRestore with spec.fromMirror.force"))
 }
 
@@ -166,7 +166,7 @@ func (x *session) beginPromotion(ctx context.Context, v view, m mirror, isForced
 	var other side
 	if !isForced && m.Role == standby {
 		x.progress("waiting for the last changes from " + m.Peer)
-		if other, err = call(ctx, x.Service, m.Peer, callHandOver, m.ID); errors.Is(err, fault.NotFound) {
+		if other, err = call(ctx, x.shared, m.Peer, callHandOver, m.ID); errors.Is(err, fault.NotFound) {
 			return x.errNoLongerMirrored(m, "")
 		} else if errors.Is(err, fault.Unavailable) {
 			return fmt.Errorf("%w. Nothing is lost, and this volume is still the copy: repeat the command when the link works", err)

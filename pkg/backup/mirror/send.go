@@ -87,7 +87,7 @@ func (j *job) sendPassphrases(ctx context.Context) {
 	defer cancel()
 	passphrases, err := j.Site.Passphrases()
 	if err == nil {
-		_, err = call(ctx, j.Service, j.m.Peer, callUnlock, mirrorapi.UnlockRequest{Volume: j.m.ID, Passphrases: passphrases})
+		_, err = call(ctx, j.shared, j.m.Peer, callUnlock, mirrorapi.UnlockRequest{Volume: j.m.ID, Passphrases: passphrases})
 	}
 	if err != nil {
 		j.Log.Warn("could not unlock the copy of a volume", logging.KeyName, j.m.Volume, logging.KeyError, err)
@@ -143,7 +143,7 @@ func (j *job) send(ctx context.Context, p point) error {
 		return err
 	}
 	j.progress("preparing the copy")
-	at, err := call(ctx, j.Service, j.m.Peer, callBegin, o)
+	at, err := call(ctx, j.shared, j.m.Peer, callBegin, o)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (m mirror) approval() string {
 }
 
 // recordMounts tells the machine with the link where this machine has mounted a primary.
-func (x *session) recordMounts(ctx context.Context, m mirror) (mirror, error) {
+func (x *access) recordMounts(ctx context.Context, m mirror) (mirror, error) {
 	return x.edit(ctx, m.key(), func(m *mirror) error {
 		others := slices.DeleteFunc(m.Mounts, func(one mirrorapi.Mount) bool { return one.Machine == x.Machine })
 		m.Mounts = slices.Concat(others, x.Site.Mounts(m.asVolume()))
@@ -98,7 +98,7 @@ func (x *session) workLocally(ctx context.Context, m mirror) error {
 }
 
 // ownSettings returns those of a primary. While it is released, they are the ones that it had before.
-func (x *session) ownSettings(ctx context.Context, m mirror) (*mirrorapi.Settings, error) {
+func (x *access) ownSettings(ctx context.Context, m mirror) (*mirrorapi.Settings, error) {
 	if m.Pending != "" {
 		return m.Settings, nil
 	}
@@ -153,7 +153,7 @@ func (j *job) storeSettings(ctx context.Context, o offer) error {
 	return err
 }
 
-func (x *session) passwords(ctx context.Context, m mirror) (hashes map[string]string, err error) {
+func (x *access) passwords(ctx context.Context, m mirror) (hashes map[string]string, err error) {
 	stored, err := commands.ConfigKeyDump(ctx, x.volumes.Ceph, passwordsPrefix+m.key())
 	if text := stored[passwordsPrefix+m.key()]; text != "" && json.Unmarshal([]byte(text), &hashes) != nil {
 		return nil, fault.New(fault.Precondition, "the stored passwords of volume %s are damaged", m.Volume)
@@ -161,7 +161,7 @@ func (x *session) passwords(ctx context.Context, m mirror) (hashes map[string]st
 	return hashes, err
 }
 
-func (x *session) storePasswords(ctx context.Context, m mirror, hashes map[string]string) error {
+func (x *access) storePasswords(ctx context.Context, m mirror, hashes map[string]string) error {
 	if old, err := x.passwords(ctx, m); err == nil && maps.Equal(old, hashes) {
 		return nil
 	}

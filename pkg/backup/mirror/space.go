@@ -19,11 +19,11 @@ type meter struct {
 
 var errOverLimit = fault.As(fault.Exhausted, errors.New("the peer's space is used up"))
 
-func (s *Service) adviceOnSpace(p peerState) string {
+func (s *shared) adviceOnSpace(p peerState) string {
 	return s.advice(fmt.Sprintf("run `holdfast mirror set %s --space SIZE`", shell.Quote(p.Name)), "set spec.space of the MirrorPeer "+p.Name)
 }
 
-func (s *Service) errNoSpace(p peerState) error {
+func (s *shared) errNoSpace(p peerState) error {
 	return fault.New(fault.Exhausted, "the copies would need more than their limit of %s: in the receiving cluster, %s, or keep fewer "+
 		"snapshots of the copies", p.Space, s.adviceOnSpace(p))
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
-	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
@@ -267,11 +265,6 @@ func (m mirror) used() (space storage.Bytes) {
 	return space
 }
 
-type envelope[T any] struct {
-	Format int `json:"format"`
-	Value  T   `json:"value"`
-}
-
 type store struct {
 	notes   ceph.Notes
 	objects ceph.Objects
@@ -286,18 +279,14 @@ func newStore(c ceph.Cluster, holder string) store {
 func load[T any](ctx context.Context, st store, name string) (value T, data []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	var e envelope[T]
 	switch data, err = st.notes.Read(ctx, name); {
 	case errors.Is(err, fault.NotFound):
 		return value, nil, nil
 	case err != nil:
 		return value, nil, fmt.Errorf("read the state of the mirrors: %w", err)
-	case json.Unmarshal(data, &e) != nil || e.Format < format:
-		return value, nil, fault.New(fault.Precondition, "the stored state of %s is damaged", name)
-	case e.Format > format:
-		return value, nil, fault.New(fault.Unsupported, "a newer Holdfast has written the state of %s: upgrade this machine", name)
 	}
-	return e.Value, data, nil
+	value, err = ceph.DecodeDocument[T](name, data, format)
+	return value, data, err
 }
 
 // errRemove makes update remove the object.
@@ -314,7 +303,7 @@ func update[T any](ctx context.Context, st store, name string, change func(*T) e
 		}
 		var data []byte
 		if err = change(&value); err == nil {
-			data, err = json.Marshal(envelope[T]{format, value})
+			data, err = ceph.Document[T]{Format: format, Value: value}.Encode()
 		}
 		if err != nil && !errors.Is(err, errRemove) {
 			return value, err
@@ -374,20 +363,17 @@ func (st store) remove(ctx context.Context, key string) error {
 // hold runs work under a mirror's lease. It returns fault.Busy if another process has the lease, unless it may wait.
 func (st store) hold(ctx context.Context, key string, mayWait bool, work func(context.Context) error) error {
 	lease := ceph.Lease{Name: "work", Cookie: rand.Text(), Description: st.holder, TTL: leaseTTL}
-	err := wait.Until(ctx, 200*time.Millisecond, func() (bool, error) {
-		err := st.objects.Lock(ctx, key, lease)
-		if mayWait && errors.Is(err, fault.Busy) {
-			return false, nil
-		}
-		return true, err
-	})
-	if errors.Is(err, fault.NotFound) {
-		return errNoMirror
+	hold := ceph.Hold{Objects: st.objects, Object: key, Lease: lease}
+	if mayWait {
+		hold.Waiting = func() {}
 	}
-	if err != nil {
+	switch err := hold.Take(ctx); {
+	case errors.Is(err, fault.NotFound):
+		return errNoMirror
+	case err != nil:
 		return err
 	}
-	return ceph.WithLease(ctx, st.objects, key, lease, work)
+	return hold.Run(ctx, work)
 }
 
 // view is the whole state at one time.

@@ -35,7 +35,7 @@ func (l *lastView) note(m mirror) {
 	}
 }
 
-func (s *Service) refresh(ctx context.Context) (v view, err error) {
+func (s *shared) refresh(ctx context.Context) (v view, err error) {
 	connecting, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	c, err := s.Connect(connecting)
@@ -89,7 +89,7 @@ func (s *Service) Details() (list []mirrorapi.Details) {
 	return list
 }
 
-func (s *Service) overview(v view) mirrorapi.Overview {
+func (s *shared) overview(v view) mirrorapi.Overview {
 	o := mirrorapi.Overview{Peers: []mirrorapi.Peer{}, Mirrors: []statusapi.Mirror{}}
 	for _, p := range v.Peers {
 		o.Peers = append(o.Peers, s.describePeer(v, p))
@@ -105,7 +105,7 @@ func (s *Service) overview(v view) mirrorapi.Overview {
 	return o
 }
 
-func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
+func (s *shared) describePeer(v view, p peerState) mirrorapi.Peer {
 	shown := mirrorapi.Peer{
 		Name: p.Name, Machine: p.Machine, LinkID: p.Link, Owner: p.Owner, Listen: p.Listen, Addresses: p.Addresses, InvitedUntil: p.InvitedUntil,
 		Link: mirrorapi.Connected, Space: p.Space, Keep: p.Keep.String(), AcceptsVolumes: p.AcceptsVolumes, BandwidthLimit: p.BandwidthLimit,
@@ -127,7 +127,7 @@ func (s *Service) describePeer(v view, p peerState) mirrorapi.Peer {
 	return shown
 }
 
-func (s *Service) describe(v view, m mirror) statusapi.Mirror {
+func (s *shared) describe(v view, m mirror) statusapi.Mirror {
 	newest := m.newest()
 	row := statusapi.Mirror{
 		Volume: m.Volume, Peer: m.Peer, Role: statusapi.MirrorCopy, Period: m.Period.PeriodName(), Complete: newest.Time, Snapshot: newest.Name,
@@ -171,7 +171,7 @@ func (v view) successorOf(old mirror) string {
 	return ""
 }
 
-func (s *Service) adviceOnSuccessor(v view, old mirror) string {
+func (s *shared) adviceOnSuccessor(v view, old mirror) string {
 	if name := v.successorOf(old); name != "" {
 		return s.advice("; the copy of its newer volume of that name is "+name, "")
 	}

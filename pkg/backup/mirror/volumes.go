@@ -25,7 +25,7 @@ func (x *session) findMirror(ctx context.Context, name string) (v view, m mirror
 		return v, m, err
 	}
 	for _, m := range v.mirrors {
-		if j := (&job{session: x, m: m}); m.Volume == name && !m.Stopped {
+		if j := (&job{access: x.access, m: m}); m.Volume == name && !m.Stopped {
 			if err := j.findVolume(ctx); err != nil || j.volume != nil {
 				return v, m, err
 			}
@@ -160,7 +160,7 @@ func (x *session) newMirror(ctx context.Context, v view, request mirrorapi.Volum
 		return m, fault.New(fault.Exists, "peer %s has promoted its copy of the volume, and sends it back as %s: delete that volume first",
 			m.Peer, v.mirrors[i].Volume)
 	}
-	m.Period = (&job{session: x, m: m}).period()
+	m.Period = (&job{access: x.access, m: m}).period()
 	return m, nil
 }
 

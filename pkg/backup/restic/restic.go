@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // Repository is a restic repository.
@@ -101,10 +102,8 @@ func (r Repository) run(ctx context.Context, cmd command.Cmd) error {
 			if r.Waiting != nil {
 				r.Waiting()
 			}
-			select {
-			case <-ctx.Done():
+			if !wait.For(ctx, lockRetryInterval) {
 				return errors.Join(err, ctx.Err())
-			case <-time.After(lockRetryInterval):
 			}
 		}
 		if err := r.Unlock(ctx); err != nil {

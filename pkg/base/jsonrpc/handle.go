@@ -3,9 +3,11 @@ package jsonrpc
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
 const requestLimit = 1 << 20
@@ -20,6 +22,24 @@ func Handle[In, Out any](fn func(context.Context, In) (Out, error)) http.Handler
 		}
 		Respond(w, out, err)
 	}
+}
+
+// HandleRequest is Handle for a function that reads the request itself, up to a limit in bytes. It logs only errors, because requests
+// contain secrets.
+func HandleRequest[Out any](log *slog.Logger, limit int64, fn func(*http.Request) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
+		out, err := fn(r)
+		if err != nil {
+			log.Warn("call failed", logging.KeyMethod, r.URL.Path, logging.KeyError, err)
+		}
+		Respond(w, out, err)
+	}
+}
+
+// HandleAction is Handle for a function without a result.
+func HandleAction(fn func(*http.Request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { Respond(w, None{}, fn(r)) }
 }
 
 // ReadRequest decodes the body of a request, of at most 1 MiB.

@@ -10,6 +10,7 @@ import (
 	"github.com/ceph/go-ceph/rados"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // managerCalls limits the running manager commands of one cluster, including those whose callers have given up.
@@ -74,9 +75,7 @@ func (m *manager) withIdleTimeout(ctx context.Context, silence time.Duration) (c
 	go func() {
 		defer cancel()
 		for left := silence; left > 0; left = silence - m.silentFor(start) {
-			select {
-			case <-time.After(left):
-			case <-bounded.Done():
+			if !wait.For(bounded, left) {
 				return
 			}
 		}

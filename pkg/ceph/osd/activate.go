@@ -43,7 +43,7 @@ func (n *Node) PlanAdoption(ctx context.Context, id storage.DiskID) (Adoption, e
 
 // Adopt returns the steps that start the existing OSD.
 func (n *Node) Adopt(a Adoption) []Step {
-	step := n.activation(a.UUID, a.Disk)
+	step := n.activator().activation(a.UUID, a.Disk)
 	start := step.do
 	step.do = func(ctx context.Context) error { // the OSD may have started elsewhere since the plan was created
 		if err := n.checkNotElsewhere(ctx, a.UUID); err != nil {
@@ -55,10 +55,12 @@ func (n *Node) Adopt(a Adoption) []Step {
 }
 
 // Start starts the OSD without waiting for it to come up. The caller polls its state.
-func (n *Node) Start(ctx context.Context, a Adoption) error { return n.activate(ctx, a.UUID, a.Disk) }
+func (n *Node) Start(ctx context.Context, a Adoption) error {
+	return n.activator().activate(ctx, a.UUID, a.Disk)
+}
 
 // activation starts the OSD on a disk and waits until it is up.
-func (n *Node) activation(uuid string, id storage.DiskID) Step {
+func (n activator) activation(uuid string, id storage.DiskID) Step {
 	return Step{Kind: "osd-activate", What: "start the OSD",
 		check: func(ctx context.Context) (State, error) {
 			e, err := n.byUUID(ctx, uuid)
@@ -82,7 +84,7 @@ func (n *Node) activation(uuid string, id storage.DiskID) Step {
 }
 
 // isLinked reports whether the block link in the OSD's data directory points at the disk.
-func (n *Node) isLinked(ctx context.Context, id int, diskID storage.DiskID) bool {
+func (n activator) isLinked(ctx context.Context, id int, diskID storage.DiskID) bool {
 	d, err := n.Disks.Find(ctx, diskID)
 	if err != nil {
 		return false
@@ -92,7 +94,7 @@ func (n *Node) isLinked(ctx context.Context, id int, diskID storage.DiskID) bool
 	return err == nil && (target == n.Disks.Path(d) || osd != nil && target == mappedDevice(osd.UUID))
 }
 
-func (n *Node) activate(ctx context.Context, uuid string, id storage.DiskID) error {
+func (n activator) activate(ctx context.Context, uuid string, id storage.DiskID) error {
 	number, err := n.prepareStore(ctx, uuid, id)
 	if err != nil {
 		return err
@@ -102,12 +104,12 @@ func (n *Node) activate(ctx context.Context, uuid string, id storage.DiskID) err
 
 // prepareStore verifies that the disk has the OSD, prepares its data directory, and links it to the disk's current path. It returns the
 // OSD's ID.
-func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID) (int, error) {
+func (n activator) prepareStore(ctx context.Context, uuid string, id storage.DiskID) (int, error) {
 	d, err := n.Disks.Find(ctx, id)
 	if err != nil {
 		return 0, err
 	}
-	label, device, err := n.labelAndDevice(ctx, d)
+	label, device, err := n.encryption().labelAndDevice(ctx, d)
 	if err != nil {
 		return 0, err
 	}
@@ -120,7 +122,7 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 	if err != nil {
 		return 0, err
 	}
-	foreignDB, err := n.findUnlabelledDB(ctx, number, label)
+	foreignDB, err := n.dbDevices().findUnlabelledDB(ctx, number, label)
 	if err != nil {
 		return number, err
 	}
@@ -128,7 +130,7 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 		return number, err
 	}
 	if foreignDB != "" {
-		if err := n.adoptDB(ctx, uuid, device, foreignDB); err != nil {
+		if err := n.dbDevices().adoptDB(ctx, uuid, device, foreignDB); err != nil {
 			return number, err
 		}
 		label.SeparateDB = true
@@ -139,11 +141,11 @@ func (n *Node) prepareStore(ctx context.Context, uuid string, id storage.DiskID)
 	if err := n.primeStore(ctx, number, device); err != nil || !label.SeparateDB {
 		return number, err
 	}
-	return number, n.linkDB(ctx, number, uuid)
+	return number, n.dbDevices().linkDB(ctx, number, uuid)
 }
 
 // resetStaleStore makes primeStore rewrite a data directory that belongs to an earlier OSD with the same ID.
-func (n *Node) resetStaleStore(id int, uuid string) error {
+func (n activator) resetStaleStore(id int, uuid string) error {
 	dir := n.store(id)
 	owner, err := os.ReadFile(filepath.Join(dir, "fsid"))
 	if err != nil || strings.TrimSpace(string(owner)) == uuid || n.isInFile(id) {
@@ -164,7 +166,7 @@ func isPrimed(dir string) bool {
 }
 
 // primeStore recreates a missing data directory from the device's label, fetches the key, and links to the device's current path.
-func (n *Node) primeStore(ctx context.Context, id int, device string) error {
+func (n activator) primeStore(ctx context.Context, id int, device string) error {
 	dir := n.store(id)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", name(id), err)
@@ -181,7 +183,7 @@ func (n *Node) primeStore(ctx context.Context, id int, device string) error {
 }
 
 // prime writes the files of a data directory from the device's label.
-func (n *Node) prime(ctx context.Context, id int, device string) error {
+func (n activator) prime(ctx context.Context, id int, device string) error {
 	args := []string{"prime-osd-dir", "--dev", device, "--path", n.store(id), "--no-mon-config"}
 	_, err := n.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: args})
 	return err

@@ -35,7 +35,7 @@ func Register(ctx context.Context, cluster Cluster, r Request) (int, error) {
 	if err := CheckClass(r.Class); err != nil {
 		return 0, err
 	}
-	e, err := (&Node{Cluster: cluster}).ensureEntry(ctx, r)
+	e, err := (&Node{Cluster: cluster}).creation().ensureEntry(ctx, r)
 	return e.ID, err
 }
 
@@ -97,7 +97,7 @@ func (a Attached) ensureEncryption(ctx context.Context) (string, error) {
 	if OpenEncryption(ctx, a.Run, a.Device, a.UUID, a.Key) == nil {
 		return mappedDevice(a.UUID), nil
 	}
-	if err := a.node().luksFormat(ctx, a.Key, signature.LabelOfClaim+a.UUID, a.Device); err != nil {
+	if err := a.node().encryption().luksFormat(ctx, a.Key, signature.LabelOfClaim+a.UUID, a.Device); err != nil {
 		return "", err
 	}
 	return mappedDevice(a.UUID), OpenEncryption(ctx, a.Run, a.Device, a.UUID, a.Key)
@@ -114,16 +114,16 @@ func (a Attached) mkfs(ctx context.Context, device string) error {
 		return err
 	}
 	if a.DB != "" {
-		if err := a.node().labelDB(ctx, device, a.DB); err != nil {
+		if err := a.node().dbDevices().labelDB(ctx, device, a.DB); err != nil {
 			return err
 		}
 	}
-	return a.node().setLabelKey(ctx, device, signature.KeyOnClaim, "1")
+	return a.node().dbDevices().setLabelKey(ctx, device, signature.KeyOnClaim, "1")
 }
 
 func (a Attached) linkStore(device string) error {
 	n := a.node()
-	if err := n.freshStore(a.ID, device); err != nil || a.DB == "" {
+	if err := n.creation().freshStore(a.ID, device); err != nil || a.DB == "" {
 		return err
 	}
 	return setLink(filepath.Join(n.store(a.ID), config.DBLink), a.DB)
@@ -171,7 +171,7 @@ func (a Attached) Open(ctx context.Context) error {
 	if err := cmp.Or(a.admitRelease(ctx, device), a.linkStore(device)); err != nil {
 		return err
 	}
-	return a.node().prime(ctx, a.ID, device)
+	return a.node().activator().prime(ctx, a.ID, device)
 }
 
 // Expand extends an open OSD to its whole devices, unless the OSD already fills a volume of the given size and its DB device. It does
@@ -184,7 +184,7 @@ func (a Attached) Expand(ctx context.Context, volume storage.Bytes) error {
 	if err != nil || !isSmall {
 		return err
 	}
-	return a.node().expandStore(ctx, a.ID)
+	return a.node().growth().expandStore(ctx, a.ID)
 }
 
 // hasUnusedSpace reports whether the size in a device's label is below both the device's size and the limit.
@@ -206,7 +206,7 @@ func (a Attached) Close(ctx context.Context) error {
 	if a.Key.Reveal() == "" {
 		return nil
 	}
-	err := a.node().cryptsetup(ctx, storage.NewSecret(""), "close", mapperName(a.UUID))
+	err := a.node().encryption().cryptsetup(ctx, storage.NewSecret(""), "close", mapperName(a.UUID))
 	if err == nil || command.ExitCode(err) == cryptsetupInactive {
 		return nil
 	}

@@ -29,7 +29,7 @@ func addressOf(e entry) netip.Addr {
 	return address
 }
 
-func (n *Node) entries(ctx context.Context) ([]entry, error) {
+func (n *Env) entries(ctx context.Context) ([]entry, error) {
 	m, err := commands.OSDDump(ctx, n.Cluster)
 	return m.OSDs, err
 }
@@ -60,15 +60,15 @@ func checkRemovable(m commands.OSDMap, id int, another string) error {
 }
 
 // byID returns an OSD's entry in the OSD map, or fault.NotFound if there is none.
-func (n *Node) byID(ctx context.Context, id int) (entry, error) {
+func (n *Env) byID(ctx context.Context, id int) (entry, error) {
 	return n.find(ctx, name(id), func(e entry) bool { return e.ID == id })
 }
 
-func (n *Node) byUUID(ctx context.Context, uuid string) (entry, error) {
+func (n *Env) byUUID(ctx context.Context, uuid string) (entry, error) {
 	return n.find(ctx, "OSD "+uuid, func(e entry) bool { return e.UUID == uuid })
 }
 
-func (n *Node) find(ctx context.Context, what string, is func(entry) bool) (entry, error) {
+func (n *Env) find(ctx context.Context, what string, is func(entry) bool) (entry, error) {
 	all, err := n.entries(ctx)
 	if err != nil {
 		return entry{}, err
@@ -82,7 +82,7 @@ func (n *Node) find(ctx context.Context, what string, is func(entry) bool) (entr
 // crushItem is an OSD in the CRUSH tree.
 type crushItem = commands.TreeNode
 
-func (n *Node) crush(ctx context.Context, id int) (crushItem, error) {
+func (n *Env) crush(ctx context.Context, id int) (crushItem, error) {
 	tree, err := commands.OSDTree(ctx, n.Cluster)
 	if err != nil {
 		return crushItem{}, err
@@ -98,7 +98,7 @@ func (n *Node) crush(ctx context.Context, id int) (crushItem, error) {
 func weightOf(size storage.Bytes) float64 { return float64(size) / float64(storage.TiB) }
 
 // awaitUp waits until the OSD is up in the map.
-func (n *Node) awaitUp(ctx context.Context, id int) error {
+func (n *Env) awaitUp(ctx context.Context, id int) error {
 	return n.await(ctx, name(id)+" to come up; if it does not, check the OSD's log", func(ctx context.Context) (bool, error) {
 		e, err := n.byID(ctx, id)
 		return e.Up == 1, err
@@ -108,7 +108,7 @@ func (n *Node) awaitUp(ctx context.Context, id int) error {
 // condition checks the state of the cluster once.
 type condition func(context.Context) (bool, error)
 
-func (n *Node) await(ctx context.Context, what string, done condition) error {
+func (n *Env) await(ctx context.Context, what string, done condition) error {
 	bounded, cancel := context.WithTimeout(ctx, n.timeout())
 	defer cancel()
 	err := wait.Until(bounded, pollInterval, func() (bool, error) { return done(bounded) })
@@ -120,7 +120,7 @@ func (n *Node) await(ctx context.Context, what string, done condition) error {
 
 // awaitThroughOutage is await for a condition that Ceph may be unable to check for a while, for example while the manager restarts. If the
 // last check before the timeout has failed, the error includes the cause.
-func (n *Node) awaitThroughOutage(ctx context.Context, what string, done condition) error {
+func (n *Env) awaitThroughOutage(ctx context.Context, what string, done condition) error {
 	var lastFailure error
 	first := true
 	err := n.await(ctx, what, func(ctx context.Context) (bool, error) {
@@ -145,7 +145,7 @@ func (n *Node) awaitThroughOutage(ctx context.Context, what string, done conditi
 }
 
 // safeToDestroy returns a condition that is true if every PG has its full number of copies without the OSD.
-func (n *Node) safeToDestroy(id int) condition {
+func (n *Env) safeToDestroy(id int) condition {
 	return func(ctx context.Context) (bool, error) {
 		consent, err := commands.OSDSafeToDestroy(ctx, n.Cluster, id)
 		return consent.Given, err
@@ -154,13 +154,13 @@ func (n *Node) safeToDestroy(id int) condition {
 
 // awaitSafe waits until the OSD has been safe to destroy continuously for a while. A single check is not enough: the manager relies on the
 // OSDs' last reports, so an OSD that has just started or was just marked out appears empty.
-func (n *Node) awaitSafe(ctx context.Context, id int) error {
+func (n *Env) awaitSafe(ctx context.Context, id int) error {
 	return n.awaitThroughOutage(ctx, name(id)+" to become safe to destroy; not all its data has been copied elsewhere",
 		n.continuously(n.safeToDestroy(id)))
 }
 
 // awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.
-func (n *Node) awaitDrained(ctx context.Context, id int) error {
+func (n *Env) awaitDrained(ctx context.Context, id int) error {
 	safe, moved := n.continuously(falseDuringOutage(n.safeToDestroy(id))), time.Now()
 	return wait.Until(ctx, pollInterval, func() (bool, error) {
 		done, err := safe(ctx)
@@ -191,7 +191,7 @@ func falseDuringOutage(check condition) condition {
 }
 
 // continuously returns a condition that is true once the given condition has been true at every poll for a while.
-func (n *Node) continuously(isSafe condition) condition {
+func (n *Env) continuously(isSafe condition) condition {
 	var since time.Time
 	return func(ctx context.Context) (bool, error) {
 		safe, err := isSafe(ctx)
@@ -207,13 +207,13 @@ func (n *Node) continuously(isSafe condition) condition {
 }
 
 // allPGsClean reports whether every PG has all its copies, so that waiting would not help.
-func (n *Node) allPGsClean(ctx context.Context) (bool, error) {
+func (n *Env) allPGsClean(ctx context.Context) (bool, error) {
 	pgs, known, err := commands.CurrentPGs(ctx, n.Cluster)
 	return known && pgs.Count(pgstate.State.Clean) == pgs.PGs, err
 }
 
 // recovering reports whether data is being copied. It returns false while no monitor responds.
-func (n *Node) recovering(ctx context.Context) (bool, error) {
+func (n *Env) recovering(ctx context.Context) (bool, error) {
 	status, err := commands.GetStatus(ctx, n.Cluster)
 	if isTemporary(err) {
 		return false, nil
@@ -251,7 +251,7 @@ func (p Placed) Own(fsid string) bool {
 }
 
 // List returns the OSDs on the given disks. For OSDs of this cluster, it includes their state in the cluster.
-func (n *Node) List(ctx context.Context, disks []storage.Disk) ([]Placed, error) {
+func (n *Env) List(ctx context.Context, disks []storage.Disk) ([]Placed, error) {
 	all, err := n.entries(ctx)
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ const (
 )
 
 // findDB searches this node for an OSD's DB. It returns fault.NotFound if there is none.
-func (n *Node) findDB(ctx context.Context, osdUUID string) (storage.Disk, error) {
+func (n dbDevices) findDB(ctx context.Context, osdUUID string) (storage.Disk, error) {
 	parts, err := n.Disks.Parts(ctx)
 	if d, found := disk.FindDB(parts, osdUUID); found {
 		return d, nil
@@ -45,7 +45,7 @@ func (n *Node) findDB(ctx context.Context, osdUUID string) (storage.Disk, error)
 }
 
 // linkDB points an OSD's directory at the current path of its DB.
-func (n *Node) linkDB(ctx context.Context, id int, osdUUID string) error {
+func (n dbDevices) linkDB(ctx context.Context, id int, osdUUID string) error {
 	d, err := n.findDB(ctx, osdUUID)
 	if err != nil {
 		return fault.New(fault.Precondition, "%s cannot start: %v", name(id), err)
@@ -62,12 +62,12 @@ func (r Request) newDBPart() storage.DiskID {
 }
 
 // dbTableID returns the GUID of a DB disk's partition table. It distinguishes that table from any other, even while it is empty.
-func (n *Node) dbTableID(id storage.DiskID) string {
+func (n dbDevices) dbTableID(id storage.DiskID) string {
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast-db/"+n.FSID+"/"+string(id))).String()
 }
 
 // placeDB returns the partition for a request's DB on a whole disk. The partition's Device is "" if it does not exist yet.
-func (n *Node) placeDB(ctx context.Context, d storage.Disk, r Request) (sfdisk.Partition, error) {
+func (n dbDevices) placeDB(ctx context.Context, d storage.Disk, r Request) (sfdisk.Partition, error) {
 	var table sfdisk.Table
 	if !d.Free() {
 		if d.Because(storage.ReasonTable) && !d.Because(storage.ReasonUnknown) {
@@ -99,7 +99,7 @@ func alignUp(size storage.Bytes) storage.Bytes {
 }
 
 // dbStep returns the step that provides a blank device for a new OSD's DB.
-func (n *Node) dbStep(r Request) Step {
+func (n dbDevices) dbStep(r Request) Step {
 	return Step{Kind: kindDB, What: "reserve space for the OSD's DB", do: func(ctx context.Context) error { return n.reserveDB(ctx, r) },
 		check: func(ctx context.Context) (State, error) {
 			d, err := n.Disks.Find(ctx, r.newDBPart())
@@ -119,7 +119,7 @@ func (n *Node) dbStep(r Request) Step {
 }
 
 // reserveDB creates a blank partition for the DB, and the partition table if the disk is still blank.
-func (n *Node) reserveDB(ctx context.Context, r Request) error {
+func (n dbDevices) reserveDB(ctx context.Context, r Request) error {
 	if r.DB.Disk.OfPart() {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (n *Node) reserveDB(ctx context.Context, r Request) error {
 }
 
 // attachNewDB links the directory of an OSD that is about to be created to its DB device, and returns the device.
-func (n *Node) attachNewDB(ctx context.Context, id int, r Request) (string, error) {
+func (n dbDevices) attachNewDB(ctx context.Context, id int, r Request) (string, error) {
 	d, err := n.Disks.Find(ctx, r.newDBPart())
 	if err != nil {
 		return "", err
@@ -171,21 +171,21 @@ func (n *Node) attachNewDB(ctx context.Context, id int, r Request) (string, erro
 
 // labelDB records in both labels that the devices belong together. The main device's label is written last, because its
 // entry marks the step as done.
-func (n *Node) labelDB(ctx context.Context, device, db string) error {
+func (n dbDevices) labelDB(ctx context.Context, device, db string) error {
 	if err := n.setLabelKey(ctx, db, signature.KeyDBOf, n.FSID); err != nil {
 		return err
 	}
 	return n.setLabelKey(ctx, device, signature.KeySeparateDB, "1")
 }
 
-func (n *Node) setLabelKey(ctx context.Context, device, key, value string) error {
+func (n dbDevices) setLabelKey(ctx context.Context, device, key, value string) error {
 	args := []string{"set-label-key", "--dev", device, "--key", key, "--value", value, "--no-mon-config"}
 	_, err := n.Run.Run(ctx, command.Cmd{Name: "ceph-bluestore-tool", Args: args})
 	return err
 }
 
 // releaseDBStep returns the step that erases the DB of a removed OSD, so that another OSD can use the space.
-func (n *Node) releaseDBStep(r Removal) Step {
+func (n dbDevices) releaseDBStep(r Removal) Step {
 	own := r.DB == storage.PartitionDisk(r.UUID)
 	return Step{Kind: kindReleaseDB, What: "release the DB space of " + name(r.ID), check: func(ctx context.Context) (State, error) {
 		d, err := n.Disks.Find(ctx, r.DB)
@@ -209,7 +209,7 @@ func (n *Node) releaseDBStep(r Removal) Step {
 }
 
 // dbRequestFor returns the DB request with which a replacement OSD reuses the removed OSD's DB space.
-func (n *Node) dbRequestFor(ctx context.Context, old Removal) (*DB, error) {
+func (n dbDevices) dbRequestFor(ctx context.Context, old Removal) (*DB, error) {
 	if old.DB != storage.PartitionDisk(old.UUID) {
 		return &DB{Disk: old.DB}, nil
 	}
@@ -250,7 +250,7 @@ func (d *draft) planDB(ctx context.Context, r *Request, data storage.Disk, freed
 	case found.ID.OfPart() && !found.Free():
 		return fault.New(fault.Precondition, "DB device %s (%s) is not free: %s", found.ID, found.Name, found.Why())
 	case !found.ID.OfPart():
-		if _, err := d.node.placeDB(ctx, found, *r); err != nil {
+		if _, err := d.node.dbDevices().placeDB(ctx, found, *r); err != nil {
 			return err
 		}
 	}

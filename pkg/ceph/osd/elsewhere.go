@@ -19,7 +19,7 @@ import (
 
 // Elsewhere reports whether an OSD is up on another node. The OSD's address does not reveal that, because containers have their own
 // addresses.
-func (n *Node) Elsewhere(ctx context.Context, p Placed) (bool, error) {
+func (n *Env) Elsewhere(ctx context.Context, p Placed) (bool, error) {
 	if !p.Up {
 		return false, nil
 	}
@@ -32,7 +32,7 @@ func (n *Node) Elsewhere(ctx context.Context, p Placed) (bool, error) {
 
 // MayRunElsewhere reports whether an OSD that is not running on this node may be running on another one that shares the disk (dual-ported
 // SAS, iSCSI). Two daemons that write to the same disk destroy its data.
-func (n *Node) MayRunElsewhere(ctx context.Context, p Placed) (bool, error) {
+func (n *Env) MayRunElsewhere(ctx context.Context, p Placed) (bool, error) {
 	if n.Host != "" || !p.Up {
 		return n.Elsewhere(ctx, p)
 	}
@@ -52,7 +52,7 @@ func isUpAtAnotherAddress(p Placed, own []net.Addr) bool {
 }
 
 // checkNotElsewhere refuses to start an OSD that may be running on another node.
-func (n *Node) checkNotElsewhere(ctx context.Context, uuid string) error {
+func (n *Env) checkNotElsewhere(ctx context.Context, uuid string) error {
 	e, err := n.byUUID(ctx, uuid)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func expectedData(tree commands.Tree, stats []commands.OSDStat, id int) storage.
 var crushHostLine = regexp.MustCompile(`(?m)^\s*crush[ _]location\s*=.*\bhost=(\S+)`)
 
 // crushHost returns the host to which an OSD moves itself when it starts on this node.
-func (n *Node) crushHost() (string, error) {
+func (n *Env) crushHost() (string, error) {
 	conf, _ := os.ReadFile(n.Paths.Conf()) // without the option, Ceph uses the short host name
 	if m := crushHostLine.FindSubmatch(conf); m != nil {
 		return string(m[1]), nil

@@ -36,16 +36,16 @@ func DecryptedDevice(uuid string) string { return mappedDevice(uuid) }
 
 // OpenEncryption opens the encrypted OSD on a device, for a caller that already has the key and cannot query the monitors.
 func OpenEncryption(ctx context.Context, run command.Runner, device, uuid string, key storage.Secret) error {
-	return (&Node{Run: run}).cryptsetup(ctx, key, "open", "--type", "luks2", "--key-file", "-", device, mapperName(uuid))
+	return (&Node{Run: run}).encryption().cryptsetup(ctx, key, "open", "--type", "luks2", "--key-file", "-", device, mapperName(uuid))
 }
 
 // CloseEncryption closes an encrypted OSD, if it is open.
 func CloseEncryption(ctx context.Context, run command.Runner, uuid string) error {
-	return (&Node{Run: run}).closeEncryption(ctx, uuid)
+	return (&Node{Run: run}).encryption().closeEncryption(ctx, uuid)
 }
 
 // checkEncrypted checks whether the disk has this OSD's LUKS header.
-func (n *Node) checkEncrypted(ctx context.Context, r Request) (State, error) {
+func (n encryption) checkEncrypted(ctx context.Context, r Request) (State, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
 		return Todo, err
@@ -62,7 +62,7 @@ func (n *Node) checkEncrypted(ctx context.Context, r Request) (State, error) {
 	}
 }
 
-func (n *Node) encrypt(ctx context.Context, r Request) error {
+func (n encryption) encrypt(ctx context.Context, r Request) error {
 	d, file, err := n.Disks.Claim(ctx, r.Disk)
 	if err != nil {
 		return err
@@ -77,14 +77,14 @@ func (n *Node) encrypt(ctx context.Context, r Request) error {
 	return n.luksFormat(ctx, key, mapperName(r.UUID), n.Disks.Path(d))
 }
 
-func (n *Node) luksFormat(ctx context.Context, key storage.Secret, label, device string) error {
+func (n encryption) luksFormat(ctx context.Context, key storage.Secret, label, device string) error {
 	// The key is long and random, so key stretching would add nothing.
 	return n.cryptsetup(ctx, key, "luksFormat", "--type", "luks2", "--batch-mode", "--cipher", "aes-xts-plain64", "--key-size", "512",
 		"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--label", label, "--subsystem", signature.SubsystemOfOSD+n.FSID,
 		"--key-file", "-", device)
 }
 
-func (n *Node) luksKey(ctx context.Context, uuid string) (storage.Secret, error) {
+func (n encryption) luksKey(ctx context.Context, uuid string) (storage.Secret, error) {
 	out, err := commands.ConfigKeyGet(ctx, n.Cluster, EncryptionKeyName(uuid))
 	if errors.Is(err, fault.NotFound) {
 		return storage.Secret{}, fault.New(fault.NotFound, "the monitors have no encryption key of OSD %s. If they were rebuilt and you have "+
@@ -96,7 +96,7 @@ func (n *Node) luksKey(ctx context.Context, uuid string) (storage.Secret, error)
 	return storage.NewSecret(strings.TrimSpace(string(out))), nil
 }
 
-func (n *Node) cryptsetup(ctx context.Context, key storage.Secret, args ...string) error {
+func (n encryption) cryptsetup(ctx context.Context, key storage.Secret, args ...string) error {
 	_, err := n.Run.Run(ctx, command.Cmd{
 		Name: "cryptsetup", Args: args, Stdin: strings.NewReader(key.Reveal()), Env: []string{"DM_DISABLE_UDEV=" + noUdev()},
 	})
@@ -113,7 +113,7 @@ func noUdev() string {
 
 // labelAndDevice returns the BlueStore label of the OSD on a disk, and the OSD's device. The device is the disk itself or, for an encrypted
 // OSD, the decrypted device, which this function opens. If there is no label yet, it returns the device and fault.NotFound.
-func (n *Node) labelAndDevice(ctx context.Context, d storage.Disk) (storage.OSD, string, error) {
+func (n encryption) labelAndDevice(ctx context.Context, d storage.Disk) (storage.OSD, string, error) {
 	osd := disk.OSDLabel(d)
 	switch {
 	case osd == nil:
@@ -132,7 +132,7 @@ func (n *Node) labelAndDevice(ctx context.Context, d storage.Disk) (storage.OSD,
 	return label, device, err
 }
 
-func (n *Node) openEncryption(ctx context.Context, d storage.Disk, uuid string) error {
+func (n encryption) openEncryption(ctx context.Context, d storage.Disk, uuid string) error {
 	if _, err := os.Stat(mappedDevice(uuid)); err == nil {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (n *Node) openEncryption(ctx context.Context, d storage.Disk, uuid string) 
 }
 
 // closeEncryption closes the decrypted device, if it is open.
-func (n *Node) closeEncryption(ctx context.Context, uuid string) error {
+func (n encryption) closeEncryption(ctx context.Context, uuid string) error {
 	if _, err := os.Stat(mappedDevice(uuid)); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

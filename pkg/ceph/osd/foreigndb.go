@@ -16,7 +16,7 @@ import (
 
 // findUnlabelledDB returns the device with the DB of such an OSD, or "". A label with the OSD's UUID is not enough: it remains after a DB
 // has been migrated.
-func (n *Node) findUnlabelledDB(ctx context.Context, id int, label storage.OSD) (string, error) {
+func (n dbDevices) findUnlabelledDB(ctx context.Context, id int, label storage.OSD) (string, error) {
 	if label.SeparateDB || n.Host == "" {
 		return "", nil
 	}
@@ -36,7 +36,7 @@ func (n *Node) findUnlabelledDB(ctx context.Context, id int, label storage.OSD) 
 }
 
 // adoptDB adds the keys to the labels, once the OSD has stopped.
-func (n *Node) adoptDB(ctx context.Context, uuid, device, db string) error {
+func (n dbDevices) adoptDB(ctx context.Context, uuid, device, db string) error {
 	e, err := n.byUUID(ctx, uuid)
 	if err != nil {
 		return err

@@ -32,17 +32,17 @@ type Growth struct {
 func (n *Node) Grow(g Growth) []Step {
 	return []Step{
 		{Kind: "osd-expand", What: fmt.Sprintf("let %s use the device's new space", name(g.ID)),
-			check: func(ctx context.Context) (State, error) { return n.checkExpanded(ctx, g.ID, g.Disk) },
-			do:    func(ctx context.Context) error { return n.expand(ctx, g) }},
-		n.activation(g.UUID, g.Disk),
+			check: func(ctx context.Context) (State, error) { return n.growth().checkExpanded(ctx, g.ID, g.Disk) },
+			do:    func(ctx context.Context) error { return n.growth().expand(ctx, g) }},
+		n.activator().activation(g.UUID, g.Disk),
 		{Kind: kindWeight, What: fmt.Sprintf("set the CRUSH weight of %s to its size", name(g.ID)),
-			check: func(ctx context.Context) (State, error) { return n.checkWeight(ctx, g.ID, g.Disk) },
-			do:    func(ctx context.Context) error { return n.setWeight(ctx, g.ID, g.Disk) }},
+			check: func(ctx context.Context) (State, error) { return n.growth().checkWeight(ctx, g.ID, g.Disk) },
+			do:    func(ctx context.Context) error { return n.growth().setWeight(ctx, g.ID, g.Disk) }},
 	}
 }
 
 // diskOf finds an OSD's disk by its UUID.
-func (n *Node) diskOf(ctx context.Context, id int) (storage.Disk, error) {
+func (n *Env) diskOf(ctx context.Context, id int) (storage.Disk, error) {
 	e, err := n.byID(ctx, id)
 	if err != nil {
 		return storage.Disk{}, err
@@ -59,7 +59,7 @@ func (n *Node) diskOf(ctx context.Context, id int) (storage.Disk, error) {
 }
 
 // findInInventory returns the disk that has the label of an OSD of this cluster.
-func (n *Node) findInInventory(inventory disk.Inventory, osdUUID string) (storage.Disk, bool) {
+func (n *Env) findInInventory(inventory disk.Inventory, osdUUID string) (storage.Disk, bool) {
 	for _, d := range inventory.Disks {
 		if osd := disk.OSDLabel(d); osd != nil && osd.UUID == osdUUID && osd.FSID == n.FSID {
 			return d, true
@@ -69,12 +69,12 @@ func (n *Node) findInInventory(inventory disk.Inventory, osdUUID string) (storag
 }
 
 // sizes returns the OSD's label and the size of its device.
-func (n *Node) sizes(ctx context.Context, diskID storage.DiskID) (label storage.OSD, size storage.Bytes, err error) {
+func (n growth) sizes(ctx context.Context, diskID storage.DiskID) (label storage.OSD, size storage.Bytes, err error) {
 	d, err := n.Disks.Find(ctx, diskID)
 	if err != nil {
 		return label, 0, err
 	}
-	label, device, err := n.labelAndDevice(ctx, d)
+	label, device, err := n.encryption().labelAndDevice(ctx, d)
 	if err != nil {
 		return label, 0, err
 	}
@@ -88,18 +88,18 @@ func (n *Node) sizes(ctx context.Context, diskID storage.DiskID) (label storage.
 	return label, size, err
 }
 
-func (n *Node) resizeEncryption(ctx context.Context, uuid string) error {
-	key, err := n.luksKey(ctx, uuid)
+func (n growth) resizeEncryption(ctx context.Context, uuid string) error {
+	key, err := n.encryption().luksKey(ctx, uuid)
 	if err != nil {
 		return err
 	}
-	return n.cryptsetup(ctx, key, "resize", "--key-file", "-", mapperName(uuid))
+	return n.encryption().cryptsetup(ctx, key, "resize", "--key-file", "-", mapperName(uuid))
 }
 
 // blockSize is BlueStore's largest allocation unit. A smaller remainder is never used.
 const blockSize = 64 << 10
 
-func (n *Node) checkExpanded(ctx context.Context, id int, diskID storage.DiskID) (State, error) {
+func (n growth) checkExpanded(ctx context.Context, id int, diskID storage.DiskID) (State, error) {
 	label, size, err := n.sizes(ctx, diskID)
 	if err != nil {
 		return Todo, err
@@ -118,7 +118,7 @@ func (n *Node) checkExpanded(ctx context.Context, id int, diskID storage.DiskID)
 const restartTimeout = 30 * time.Second
 
 // expand stops the OSD and expands BlueStore. If that fails, it restarts the OSD.
-func (n *Node) expand(ctx context.Context, g Growth) error {
+func (n growth) expand(ctx context.Context, g Growth) error {
 	err := n.awaitStoppable(ctx, g)
 	if err == nil {
 		err = n.expandStopped(ctx, g)
@@ -128,14 +128,14 @@ func (n *Node) expand(ctx context.Context, g Growth) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restartTimeout) // even if the agent is shutting down
 	defer cancel()
-	if start := n.activate(ctx, g.UUID, g.Disk); start != nil {
+	if start := n.activator().activate(ctx, g.UUID, g.Disk); start != nil {
 		err = errors.Join(err, fmt.Errorf("restart %s after the failed expansion: %w", name(g.ID), start))
 	}
 	return err
 }
 
 // awaitStoppable waits until all data stays available without the OSD.
-func (n *Node) awaitStoppable(ctx context.Context, g Growth) error {
+func (n growth) awaitStoppable(ctx context.Context, g Growth) error {
 	return n.awaitThroughOutage(ctx, name(g.ID)+" to become safe to stop; stopping it now could make some data unavailable",
 		func(ctx context.Context) (bool, error) {
 			e, err := n.byID(ctx, g.ID)
@@ -152,8 +152,8 @@ func (n *Node) awaitStoppable(ctx context.Context, g Growth) error {
 
 // expandStopped expands BlueStore on a stopped OSD. It first updates the store's device link, which the tool follows, because the device
 // name may have changed since the OSD last started, for example after a reboot.
-func (n *Node) expandStopped(ctx context.Context, g Growth) error {
-	id, err := n.prepareStore(ctx, g.UUID, g.Disk)
+func (n growth) expandStopped(ctx context.Context, g Growth) error {
+	id, err := n.activator().prepareStore(ctx, g.UUID, g.Disk)
 	if err != nil {
 		return err
 	}
@@ -163,12 +163,12 @@ func (n *Node) expandStopped(ctx context.Context, g Growth) error {
 	return n.expandStore(ctx, id)
 }
 
-func (n *Node) expandStore(ctx context.Context, id int) error {
+func (n growth) expandStore(ctx context.Context, id int) error {
 	_, err := n.Run.Run(ctx, sizing.ExpandStoreCommand(n.Paths, id))
 	return err
 }
 
-func (n *Node) checkWeight(ctx context.Context, id int, diskID storage.DiskID) (State, error) {
+func (n growth) checkWeight(ctx context.Context, id int, diskID storage.DiskID) (State, error) {
 	label, _, err := n.sizes(ctx, diskID)
 	if err != nil {
 		return Todo, err
@@ -176,7 +176,7 @@ func (n *Node) checkWeight(ctx context.Context, id int, diskID storage.DiskID) (
 	return n.hasWeight(ctx, id, weightOf(label.Size))
 }
 
-func (n *Node) setWeight(ctx context.Context, id int, diskID storage.DiskID) error {
+func (n growth) setWeight(ctx context.Context, id int, diskID storage.DiskID) error {
 	label, _, err := n.sizes(ctx, diskID)
 	if err != nil {
 		return err

@@ -87,20 +87,20 @@ func volume(t *testing.T, kernel string) (*Node, *world, stack.Volume) {
 func TestAnOSDGrowsOnTheDeviceThatIsItsNow(t *testing.T) {
 	n, w, v := volume(t, "dm-3") // before the boot it was dm-0
 	g := Growth{ID: 7, UUID: madeUUID, Disk: VolumeDisk(v)}
-	if err := n.expand(t.Context(), g); err != nil || len(w.opened) != 1 || filepath.Base(w.opened[0]) != "dm-3" {
+	if err := n.growth().expand(t.Context(), g); err != nil || len(w.opened) != 1 || filepath.Base(w.opened[0]) != "dm-3" {
 		t.Errorf("expanded %v, %v", w.opened, err)
 	}
 	if w.runs {
 		t.Error("it runs while it is expanded")
 	}
 	w.fails, w.runs = errors.New("no"), true
-	if err := n.expand(t.Context(), g); !errors.Is(err, w.fails) || !w.runs {
+	if err := n.growth().expand(t.Context(), g); !errors.Is(err, w.fails) || !w.runs {
 		t.Errorf("a failure leaves it running: %v, %v", w.runs, err)
 	}
 	w.runs = true
 	other := g
 	other.UUID = "11111111-2222-4333-8444-666666666666"
-	if err := n.expand(t.Context(), other); !errors.Is(err, fault.Precondition) || len(w.opened) != 2 || !w.runs {
+	if err := n.growth().expand(t.Context(), other); !errors.Is(err, fault.Precondition) || len(w.opened) != 2 || !w.runs {
 		t.Errorf("another OSD is there: expanded %v, %v", w.opened, err)
 	}
 }
@@ -113,12 +113,12 @@ func TestAnOSDIsInterruptedOnlyAfterTheManagerResponded(t *testing.T) {
 		"pgmap": {"num_pgs": 1, "pgs_by_state": [{"state_name": "active+clean", "count": 1}]}}`
 	for class, want := range map[error]error{fault.Busy: nil, fault.Unavailable: fault.Unavailable} {
 		w.manager = class
-		if err := n.awaitStoppable(t.Context(), Growth{ID: 7, Interrupt: true}); !errors.Is(err, want) {
+		if err := n.growth().awaitStoppable(t.Context(), Growth{ID: 7, Interrupt: true}); !errors.Is(err, want) {
 			t.Errorf("ok-to-stop fails with %q: got %v, want %v", class, err, want)
 		}
 	}
 	w.manager = fault.New(fault.Unavailable, "no active mgr")
-	for _, err := range []error{n.awaitStoppable(t.Context(), Growth{ID: 7}), n.awaitSafe(t.Context(), 7)} {
+	for _, err := range []error{n.growth().awaitStoppable(t.Context(), Growth{ID: 7}), n.awaitSafe(t.Context(), 7)} {
 		if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), w.manager.Error()) {
 			t.Errorf("got %v, want a timeout with the manager's error", err)
 		}

@@ -38,7 +38,7 @@ type Left struct {
 }
 
 // TellLeft records this node's unused disks in the cluster.
-func (n *Node) TellLeft(ctx context.Context, left []Left) error {
+func (n *Env) TellLeft(ctx context.Context, left []Left) error {
 	data, err := json.Marshal(left)
 	if err != nil {
 		return fmt.Errorf("encode disks: %w", err)
@@ -47,7 +47,7 @@ func (n *Node) TellLeft(ctx context.Context, left []Left) error {
 }
 
 // recordHost records an OSD's node in the cluster, before its daemon has started.
-func (n *Node) recordHost(ctx context.Context, id int) error {
+func (n *Env) recordHost(ctx context.Context, id int) error {
 	if n.Host == "" {
 		return nil
 	}

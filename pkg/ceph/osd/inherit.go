@@ -15,7 +15,7 @@ import (
 
 // InheritsEncryption reports whether a new OSD is encrypted by default: if the OSD that it replaces is, or otherwise if any OSD of this
 // machine is. replaced is nil for an additional OSD.
-func (n *Node) InheritsEncryption(ctx context.Context, replaced *int) (bool, error) {
+func (n *Env) InheritsEncryption(ctx context.Context, replaced *int) (bool, error) {
 	all, err := n.entries(ctx)
 	if err != nil {
 		return false, err
@@ -40,7 +40,7 @@ func (n *Node) InheritsEncryption(ctx context.Context, replaced *int) (bool, err
 	return false, nil
 }
 
-func (n *Node) hasEncryptionKey(ctx context.Context, e entry) (bool, error) {
+func (n *Env) hasEncryptionKey(ctx context.Context, e entry) (bool, error) {
 	_, err := commands.ConfigKeyGet(ctx, n.Cluster, EncryptionKeyName(e.UUID))
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return false, fmt.Errorf("check whether %s is encrypted: %w", name(e.ID), err)

@@ -22,7 +22,7 @@ import (
 // directly. This is also the only way to recover for a cluster that has exactly as many hosts as replicas.
 
 // isLost reports whether a removal may skip the drain. An OSD whose disk is dead only qualifies if it is replaced before Ceph marks it out.
-func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
+func (n removal) isLost(ctx context.Context, r Removal) (bool, error) {
 	e, err := n.byID(ctx, r.ID)
 	if err != nil || e.Up == 1 || e.Destroyed() {
 		return false, err
@@ -42,19 +42,19 @@ func (n *Node) isLost(ctx context.Context, r Removal) (bool, error) {
 }
 
 // hasDiverged reports whether an OSD can never start again, because it has run in a second copy of the cluster.
-func (n *Node) hasDiverged(id int) bool {
+func (n removal) hasDiverged(id int) bool {
 	hold, _ := osdhold.Read(n.store(id))
 	return hold.State == osdhold.Diverged
 }
 
 // isInFile reports whether an OSD's data is in a file of its directory.
-func (n *Node) isInFile(id int) bool {
+func (n *Env) isInFile(id int) bool {
 	file, err := os.Lstat(n.Paths.Block(id))
 	return err == nil && file.Mode().IsRegular()
 }
 
 // noPGNeedsDownOSDs reports whether all data is available on the OSDs that are up.
-func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
+func (n removal) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 	pgs, known, err := commands.CurrentPGs(ctx, n.Cluster)
 	if isTemporary(err) {
 		return false, nil
@@ -64,7 +64,7 @@ func (n *Node) noPGNeedsDownOSDs(ctx context.Context) (bool, error) {
 
 // checkStillLost returns an error if the dead device is back, or may be. The OSD's state does not show that, because an OSD cannot come up
 // while a plan is using its disk.
-func (n *Node) checkStillLost(ctx context.Context, r Removal) error {
+func (n removal) checkStillLost(ctx context.Context, r Removal) error {
 	if n.Disks == nil || n.hasDiverged(r.ID) { // the pod of an Attached OSD keeps trying to start it
 		return nil
 	}
@@ -75,7 +75,7 @@ func (n *Node) checkStillLost(ctx context.Context, r Removal) error {
 		}
 		return n.checkDataDiskLost(inventory, r)
 	}
-	_, err := n.findDB(ctx, r.UUID)
+	_, err := n.dbDevices().findDB(ctx, r.UUID)
 	switch {
 	case errors.Is(err, fault.NotFound):
 		return nil
@@ -88,7 +88,7 @@ func (n *Node) checkStillLost(ctx context.Context, r Removal) error {
 
 // checkDataDiskLost returns an error if a disk contains the OSD, or may contain it. A disk whose reads fail is dead, but a hung disk may
 // recover with its data intact.
-func (n *Node) checkDataDiskLost(inventory disk.Inventory, r Removal) error {
+func (n removal) checkDataDiskLost(inventory disk.Inventory, r Removal) error {
 	if _, found := n.findInInventory(inventory, r.UUID); found {
 		return deviceIsBackError(r.ID)
 	}
@@ -105,7 +105,7 @@ func deviceIsBackError(id int) error {
 }
 
 // giveUp removes a lost OSD from the cluster.
-func (n *Node) giveUp(ctx context.Context, r Removal) error {
+func (n removal) giveUp(ctx context.Context, r Removal) error {
 	if err := n.checkStillLost(ctx, r); err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (n *Node) LostDBPlan(ctx context.Context) (plan.Plan, error) {
 			continue
 		}
 		r := Removal{ID: o.ID, UUID: o.Label.UUID, Disk: o.Disk.ID, Token: disk.Token(o.Disk), Lost: true}
-		if err := n.checkStillLost(ctx, r); err != nil { // a scan may have omitted the partitions of a slow disk
+		if err := n.removal().checkStillLost(ctx, r); err != nil { // a scan may have omitted the partitions of a slow disk
 			return plan.Plan{}, err
 		}
 		p.osds, numbers, names = append(p.osds, o.ID), append(numbers, strconv.Itoa(o.ID)), append(names, name(o.ID))
@@ -160,7 +160,7 @@ func (n *Node) LostDBPlan(ctx context.Context) (plan.Plan, error) {
 	if len(names) == 0 {
 		return plan.Plan{}, fault.New(fault.NotFound, "no OSD of this node has a missing DB device")
 	}
-	if available, err := n.noPGNeedsDownOSDs(ctx); err != nil || !available {
+	if available, err := n.removal().noPGNeedsDownOSDs(ctx); err != nil || !available {
 		return plan.Plan{}, errors.Join(err, fault.New(fault.Precondition,
 			"not all data is available without %s: connect the DB device again if it still works", strings.Join(names, ", ")))
 	}

@@ -33,8 +33,28 @@ type Daemons interface {
 	Stop(ctx context.Context, id int) error
 }
 
-// Node is one machine with disks.
-type Node struct {
+// Node plans and runs the changes of the OSDs on one machine. Each kind of plan has a type for its steps.
+type Node struct{ Env }
+
+type (
+	creation  struct{ *Env } // registers and formats a new OSD
+	activator struct{ *Env } // prepares the store of an existing OSD, and starts it
+	growth    struct{ *Env } // expands an OSD whose device has grown
+	removal   struct{ *Env } // drains or gives up an OSD, and purges it
+
+	encryption struct{ *Env } // formats, opens and closes the LUKS devices of OSDs
+	dbDevices  struct{ *Env } // finds, reserves and labels the DB devices of OSDs
+)
+
+func (n *Node) creation() creation    { return creation{&n.Env} }
+func (n *Node) growth() growth        { return growth{&n.Env} }
+func (n *Node) removal() removal      { return removal{&n.Env} }
+func (n *Env) activator() activator   { return activator{n} }
+func (n *Env) encryption() encryption { return encryption{n} }
+func (n *Env) dbDevices() dbDevices   { return dbDevices{n} }
+
+// Env is the cluster and the machine that all steps work with. Its methods only query them, or are needed by several kinds of plan.
+type Env struct {
 	Cluster Cluster
 	Daemons Daemons
 	Run     command.Runner
@@ -96,14 +116,14 @@ func CheckClass(class string) error {
 	return nil
 }
 
-func (n *Node) timeout() time.Duration {
+func (n *Env) timeout() time.Duration {
 	if n.Wait == 0 {
 		return 10 * time.Minute
 	}
 	return n.Wait
 }
 
-func (n *Node) settleTime() time.Duration {
+func (n *Env) settleTime() time.Duration {
 	if n.Settle == 0 {
 		return 15 * time.Second
 	}
@@ -111,7 +131,7 @@ func (n *Node) settleTime() time.Duration {
 }
 
 // ownOSD returns the OSD on a disk if it belongs to this cluster.
-func (n *Node) ownOSD(d storage.Disk) (*storage.OSD, error) {
+func (n *Env) ownOSD(d storage.Disk) (*storage.OSD, error) {
 	osd := disk.OSDLabel(d)
 	switch {
 	case osd == nil:
@@ -147,6 +167,6 @@ func idOf(osd storage.OSD) (int, error) {
 }
 
 // store returns the OSD's data directory.
-func (n *Node) store(id int) string { return n.Paths.Data(config.OSDRef(id)) }
+func (n *Env) store(id int) string { return n.Paths.Data(config.OSDRef(id)) }
 
 func name(id int) string { return fmt.Sprintf("osd.%d", id) }

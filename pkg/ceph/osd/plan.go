@@ -152,7 +152,7 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	if r.Lost, err = n.isLost(ctx, r); err == nil && !r.Lost {
+	if r.Lost, err = n.removal().isLost(ctx, r); err == nil && !r.Lost {
 		err = n.checkRoomElsewhere(ctx, id, successor)
 	}
 	if err != nil {
@@ -189,7 +189,7 @@ func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	lost, err := n.isLost(ctx, r)
+	lost, err := n.removal().isLost(ctx, r)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -251,7 +251,7 @@ func (d *draft) addSuccessor(ctx context.Context, old Removal, successor *Reques
 	d.use(found, plan.Take)
 	var freed *DB
 	if old.DB != "" {
-		if freed, err = d.node.dbRequestFor(ctx, old); err != nil {
+		if freed, err = d.node.dbDevices().dbRequestFor(ctx, old); err != nil {
 			return err
 		}
 	}

@@ -23,38 +23,38 @@ import (
 
 // Prepare returns the steps that create a new OSD on a free disk.
 func (n *Node) Prepare(r Request) ([]Step, error) {
-	steps, err := n.creationSteps(r)
+	steps, err := n.creation().creationSteps(r)
 	if err != nil {
 		return nil, err
 	}
 	if r.Weight > 0 {
 		steps = append(steps, n.replacementWeightStep(r))
 	}
-	steps = append(steps, n.activation(r.UUID, r.Disk), n.markInStep(r.UUID))
+	steps = append(steps, n.activator().activation(r.UUID, r.Disk), n.creation().markInStep(r.UUID))
 	if r.Class != "" {
-		steps = append(steps, n.setClassStep(r))
+		steps = append(steps, n.creation().setClassStep(r))
 	}
 	if r.Replace != nil {
-		steps = append(steps, n.refillStep(*r.Replace))
+		steps = append(steps, n.creation().refillStep(*r.Replace))
 	}
 	return steps, nil
 }
 
 // Make creates an OSD's store on a free disk. The caller starts the daemon.
 func (n *Node) Make(ctx context.Context, r Request) error {
-	steps, err := n.creationSteps(r)
+	steps, err := n.creation().creationSteps(r)
 	if err != nil {
 		return err
 	}
 	if err := Run(ctx, steps, nil); err != nil {
 		return err
 	}
-	_, err = n.prepareStore(ctx, r.UUID, r.Disk)
+	_, err = n.activator().prepareStore(ctx, r.UUID, r.Disk)
 	return err
 }
 
 // creationSteps returns the steps up to and including BlueStore's mkfs.
-func (n *Node) creationSteps(r Request) ([]Step, error) {
+func (n creation) creationSteps(r Request) ([]Step, error) {
 	if err := r.validate(); err != nil {
 		return nil, err
 	}
@@ -67,13 +67,13 @@ func (n *Node) creationSteps(r Request) ([]Step, error) {
 			do: func(ctx context.Context) error { return n.register(ctx, r) }},
 	}
 	if r.DB != nil { // before the registration, so that a full DB disk leaves nothing in the cluster
-		steps = slices.Insert(steps, 1, n.dbStep(r))
+		steps = slices.Insert(steps, 1, n.dbDevices().dbStep(r))
 	}
 	if r.Encrypt {
 		steps = append(steps, Step{Kind: "osd-encrypt", What: "encrypt the disk", check: func(ctx context.Context) (State, error) {
-			return n.checkEncrypted(ctx, r)
+			return n.encryption().checkEncrypted(ctx, r)
 		},
-			do: func(ctx context.Context) error { return n.encrypt(ctx, r) }})
+			do: func(ctx context.Context) error { return n.encryption().encrypt(ctx, r) }})
 	}
 	return append(steps, Step{Kind: kindMkfs, What: "make the OSD's store", check: func(ctx context.Context) (State, error) {
 		return n.checkMkfs(ctx, r)
@@ -84,7 +84,7 @@ func (n *Node) creationSteps(r Request) ([]Step, error) {
 func noop(context.Context) error { return nil }
 
 // checkClaimed returns Done if an earlier run has started writing to the disk.
-func (n *Node) checkClaimed(ctx context.Context, r Request) (State, error) {
+func (n creation) checkClaimed(ctx context.Context, r Request) (State, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
 		return Todo, err
@@ -100,7 +100,7 @@ func (n *Node) checkClaimed(ctx context.Context, r Request) (State, error) {
 
 // claim locks the disk and checks it more thoroughly than a scan does. It releases the lock immediately, because cryptsetup and ceph-osd
 // take their own locks.
-func (n *Node) claim(ctx context.Context, id storage.DiskID) error {
+func (n *Env) claim(ctx context.Context, id storage.DiskID) error {
 	_, file, err := n.Disks.Claim(ctx, id)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (n *Node) claim(ctx context.Context, id storage.DiskID) error {
 
 // checkRegistered checks whether the OSD map contains the request's UUID. If the UUID is missing and the request reuses an ID, it also
 // checks that the ID belongs to a destroyed OSD.
-func (n *Node) checkRegistered(ctx context.Context, r Request) (State, error) {
+func (n creation) checkRegistered(ctx context.Context, r Request) (State, error) {
 	e, err := n.byUUID(ctx, r.UUID)
 	if err == nil && r.Replace != nil && e.ID != *r.Replace {
 		return Todo, fault.New(fault.Precondition, "OSD %s is already registered as %s, not as %s", r.UUID, name(e.ID), name(*r.Replace))
@@ -144,7 +144,7 @@ type secrets struct {
 }
 
 // ensureEntry returns the request's entry in the OSD map, which it creates if necessary.
-func (n *Node) ensureEntry(ctx context.Context, r Request) (entry, error) {
+func (n creation) ensureEntry(ctx context.Context, r Request) (entry, error) {
 	e, err := n.byUUID(ctx, r.UUID)
 	if errors.Is(err, fault.NotFound) {
 		if err = n.newOSD(ctx, r); err == nil {
@@ -154,7 +154,7 @@ func (n *Node) ensureEntry(ctx context.Context, r Request) (entry, error) {
 	return e, err
 }
 
-func (n *Node) register(ctx context.Context, r Request) error {
+func (n creation) register(ctx context.Context, r Request) error {
 	e, err := n.ensureEntry(ctx, r)
 	if err == nil {
 		err = n.recordHost(ctx, e.ID)
@@ -166,7 +166,7 @@ func (n *Node) register(ctx context.Context, r Request) error {
 }
 
 // newOSD creates the map entry, the cephx keys and the encryption key in one monitor command.
-func (n *Node) newOSD(ctx context.Context, r Request) error {
+func (n creation) newOSD(ctx context.Context, r Request) error {
 	monitors, err := n.Cluster.Mon(ctx, map[string]any{"prefix": "mon dump"}, nil)
 	if err != nil {
 		return fmt.Errorf("determine the key type for new keys: %w", err)
@@ -200,7 +200,7 @@ func (n *Node) newOSD(ctx context.Context, r Request) error {
 }
 
 // fetchKeyring writes the OSD's key to its keyring file.
-func (n *Node) fetchKeyring(ctx context.Context, id int) error {
+func (n *Env) fetchKeyring(ctx context.Context, id int) error {
 	key, err := commands.OSDKey(ctx, n.Cluster, id)
 	if err != nil {
 		return err
@@ -210,12 +210,12 @@ func (n *Node) fetchKeyring(ctx context.Context, id int) error {
 }
 
 // checkMkfs checks in the label whether mkfs has finished.
-func (n *Node) checkMkfs(ctx context.Context, r Request) (State, error) {
+func (n creation) checkMkfs(ctx context.Context, r Request) (State, error) {
 	d, err := n.Disks.Find(ctx, r.Disk)
 	if err != nil {
 		return Todo, err
 	}
-	label, _, err := n.labelAndDevice(ctx, d)
+	label, _, err := n.encryption().labelAndDevice(ctx, d)
 	switch {
 	case errors.Is(err, fault.NotFound): // blank, or encrypted and blank inside
 		return Todo, nil
@@ -232,7 +232,7 @@ func (n *Node) checkMkfs(ctx context.Context, r Request) (State, error) {
 }
 
 // mkfs creates the store. It overwrites the result of an interrupted mkfs, which never ran as an OSD.
-func (n *Node) mkfs(ctx context.Context, r Request) error {
+func (n creation) mkfs(ctx context.Context, r Request) error {
 	state, err := n.checkMkfs(ctx, r)
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 	if err != nil {
 		return err
 	}
-	_, device, err := n.labelAndDevice(ctx, d)
+	_, device, err := n.encryption().labelAndDevice(ctx, d)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
 	}
@@ -259,7 +259,7 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 	}
 	var db string
 	if r.DB != nil {
-		if db, err = n.attachNewDB(ctx, e.ID, r); err != nil {
+		if db, err = n.dbDevices().attachNewDB(ctx, e.ID, r); err != nil {
 			return err
 		}
 	}
@@ -268,11 +268,11 @@ func (n *Node) mkfs(ctx context.Context, r Request) error {
 	if err != nil || r.DB == nil {
 		return err
 	}
-	return n.labelDB(ctx, device, db)
+	return n.dbDevices().labelDB(ctx, device, db)
 }
 
 // freshStore creates an empty data directory with a link to the device. It is never called for an OSD that has a daemon.
-func (n *Node) freshStore(id int, device string) error {
+func (n creation) freshStore(id int, device string) error {
 	dir := n.store(id)
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("clear %s: %w", dir, err)
@@ -299,7 +299,7 @@ func setLink(link, device string) error {
 }
 
 // markInStep returns the step that marks an OSD in. An OSD that reuses an old ID is initially marked out.
-func (n *Node) markInStep(uuid string) Step {
+func (n creation) markInStep(uuid string) Step {
 	return Step{Kind: "osd-in", What: "let the OSD take data", check: func(ctx context.Context) (State, error) {
 		e, err := n.byUUID(ctx, uuid)
 		if err != nil || e.In == 0 {
@@ -316,7 +316,7 @@ func (n *Node) markInStep(uuid string) Step {
 }
 
 // setClassStep sets the device class, which Ceph does not change once it is set.
-func (n *Node) setClassStep(r Request) Step {
+func (n creation) setClassStep(r Request) Step {
 	current := func(ctx context.Context) (crushItem, error) {
 		e, err := n.byUUID(ctx, r.UUID)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // refillStep ends a replacement. A user who sees the plan completed may pull the next disk, so it must not end while copies are missing.
-func (n *Node) refillStep(id int) Step {
+func (n creation) refillStep(id int) Step {
 	return Step{
 		Kind: kindRefill, What: "wait until all data has its copies again", verify: noop,
 		check: func(context.Context) (State, error) { return Begun, nil },
@@ -22,7 +22,7 @@ func (n *Node) refillStep(id int) Step {
 
 // awaitCopies waits as long as data is being copied. If copies stay missing for another reason, it fails early: the agent runs one plan at
 // a time, and the next one may replace a second dead disk.
-func (n *Node) awaitCopies(ctx context.Context, id int) error {
+func (n creation) awaitCopies(ctx context.Context, id int) error {
 	var pgs commands.PGSummary
 	var isKnown bool
 	all := func(is func(pgstate.State) bool) condition {

@@ -51,7 +51,7 @@ func TestReplacementEndsOnlyWithAllCopies(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := refilling{start: time.Now(), copies: time.Hour, then: c.then}
-				err := (&Node{Cluster: cluster}).refillStep(3).Do(t.Context())
+				err := (&Node{Cluster: cluster}).creation().refillStep(3).Do(t.Context())
 				if took := time.Since(cluster.start); !errors.Is(err, c.want) || took < c.after || took > c.after+2*time.Minute {
 					t.Errorf("after %v: %v", took, err)
 				}

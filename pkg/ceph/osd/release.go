@@ -54,5 +54,5 @@ func (a Attached) admitRelease(ctx context.Context, device string) error {
 	if recorded.Opened == installed.Major {
 		return nil
 	}
-	return a.node().setLabelKey(ctx, device, keyRelease, strconv.Itoa(installed.Major))
+	return a.node().dbDevices().setLabelKey(ctx, device, keyRelease, strconv.Itoa(installed.Major))
 }

@@ -45,7 +45,7 @@ func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 				t.Errorf("osd.%d is safe to destroy: %v, %v", id, safe, err)
 			}
 		}
-		if err := n.awaitStoppable(t.Context(), Growth{ID: 0}); err != nil {
+		if err := n.growth().awaitStoppable(t.Context(), Growth{ID: 0}); err != nil {
 			t.Errorf("osd.0 may not stop: %v", err)
 		}
 	})

@@ -35,7 +35,7 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 		return r, "", err
 	}
 	r = Removal{ID: id, UUID: e.UUID, Keep: keep}
-	if db, err := n.findDB(ctx, e.UUID); err == nil {
+	if db, err := n.dbDevices().findDB(ctx, e.UUID); err == nil {
 		r.DB = db.ID
 	} else if _, none := os.Lstat(filepath.Join(n.store(id), config.DBLink)); none == nil && !errors.Is(err, fault.NotFound) {
 		return r, "", fmt.Errorf("find the DB of %s: %w", name(id), err)
@@ -57,7 +57,7 @@ func (n *Node) PlanRemoval(ctx context.Context, id int, keep bool) (r Removal, w
 func (n *Node) Remove(r Removal) []Step {
 	steps := []Step{
 		{Kind: "osd-out", What: fmt.Sprintf("let data move off %s",
-			name(r.ID)), check: n.checkIfExists(r, func(_ context.Context, e entry) (State, error) {
+			name(r.ID)), check: n.removal().checkIfExists(r, func(_ context.Context, e entry) (State, error) {
 			if e.In == 1 {
 				return Todo, nil
 			}
@@ -65,33 +65,33 @@ func (n *Node) Remove(r Removal) []Step {
 		}), do: func(ctx context.Context) error {
 			return commands.OSDOut(ctx, n.Cluster, r.ID)
 		}},
-		{Kind: kindDrain, What: "wait until all data has its copies elsewhere", check: n.checkIfExists(r,
+		{Kind: kindDrain, What: "wait until all data has its copies elsewhere", check: n.removal().checkIfExists(r,
 			func(ctx context.Context, _ entry) (State, error) {
 				return Begun, nil // Do returns quickly if the OSD is already drained
 			}), do: func(ctx context.Context) error { return n.awaitDrained(ctx, r.ID) }, verify: noop},
-		{Kind: "osd-stop", What: "stop " + name(r.ID), check: n.checkIfExists(r, func(_ context.Context, e entry) (State, error) {
+		{Kind: "osd-stop", What: "stop " + name(r.ID), check: n.removal().checkIfExists(r, func(_ context.Context, e entry) (State, error) {
 			if e.Up == 1 {
 				return Todo, nil
 			}
 			return Done, nil
-		}), do: func(ctx context.Context) error { return n.stop(ctx, r.ID) }},
-		{Kind: kindPurge, What: "remove " + name(r.ID) + " from the cluster", check: n.checkIfExists(r,
+		}), do: func(ctx context.Context) error { return n.removal().stop(ctx, r.ID) }},
+		{Kind: kindPurge, What: "remove " + name(r.ID) + " from the cluster", check: n.removal().checkIfExists(r,
 			func(context.Context, entry) (State, error) { return Todo, nil }),
-			do: func(ctx context.Context) error { return n.purge(ctx, r) }},
+			do: func(ctx context.Context) error { return n.removal().purge(ctx, r) }},
 		{Kind: "osd-forget", What: "remove what this node keeps of " + name(r.ID), check: func(ctx context.Context) (State, error) {
-			return n.checkForgotten(ctx, r)
+			return n.removal().checkForgotten(ctx, r)
 		},
-			do: func(ctx context.Context) error { return n.forget(ctx, r) }},
+			do: func(ctx context.Context) error { return n.removal().forget(ctx, r) }},
 	}
 	if r.Lost {
 		steps = slices.DeleteFunc(steps, func(s Step) bool { return s.Kind != kindPurge && s.Kind != "osd-forget" })
 	}
 	if r.DB != "" {
-		steps = append(steps, n.releaseDBStep(r))
+		steps = append(steps, n.dbDevices().releaseDBStep(r))
 	}
 	if r.Token != "" && r.Disk != "" {
 		steps = append(steps, Step{Kind: "osd-wipe", What: fmt.Sprintf("wipe disk %s", r.Disk), check: func(ctx context.Context) (State, error) {
-			return n.checkWiped(ctx, r.Disk)
+			return n.removal().checkWiped(ctx, r.Disk)
 		},
 			do: func(ctx context.Context) error { return n.Zap(ctx, r.Disk, r.Token) }})
 	}
@@ -100,7 +100,7 @@ func (n *Node) Remove(r Removal) []Step {
 
 // checkIfExists calls the check function as long as the OSD map contains this OSD, and not another one with the same ID. Once the OSD is
 // gone, the step is done.
-func (n *Node) checkIfExists(r Removal, check func(context.Context, entry) (State, error)) func(context.Context) (State, error) {
+func (n removal) checkIfExists(r Removal, check func(context.Context, entry) (State, error)) func(context.Context) (State, error) {
 	return func(ctx context.Context) (State, error) {
 		e, err := n.byID(ctx, r.ID)
 		switch {
@@ -115,7 +115,7 @@ func (n *Node) checkIfExists(r Removal, check func(context.Context, entry) (Stat
 	}
 }
 
-func (n *Node) stop(ctx context.Context, id int) error {
+func (n removal) stop(ctx context.Context, id int) error {
 	if err := n.Daemons.Stop(ctx, id); err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (n *Node) stop(ctx context.Context, id int) error {
 }
 
 // purge removes the OSD from the cluster. It checks again that this is safe, now that the OSD has stopped.
-func (n *Node) purge(ctx context.Context, r Removal) error {
+func (n removal) purge(ctx context.Context, r Removal) error {
 	if r.Lost {
 		return n.giveUp(ctx, r)
 	}
@@ -140,7 +140,7 @@ func (n *Node) purge(ctx context.Context, r Removal) error {
 }
 
 // isIDReused reports whether the ID now belongs to another OSD.
-func (n *Node) isIDReused(ctx context.Context, r Removal) (bool, error) {
+func (n removal) isIDReused(ctx context.Context, r Removal) (bool, error) {
 	e, err := n.byID(ctx, r.ID)
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
@@ -148,7 +148,7 @@ func (n *Node) isIDReused(ctx context.Context, r Removal) (bool, error) {
 	return err == nil && !e.Destroyed() && e.UUID != r.UUID, err
 }
 
-func (n *Node) checkForgotten(ctx context.Context, r Removal) (State, error) {
+func (n removal) checkForgotten(ctx context.Context, r Removal) (State, error) {
 	if other, err := n.isIDReused(ctx, r); err != nil || other {
 		return Done, err // the files under this ID belong to the other OSD
 	}
@@ -160,14 +160,14 @@ func (n *Node) checkForgotten(ctx context.Context, r Removal) (State, error) {
 	return Done, nil
 }
 
-func (n *Node) forget(ctx context.Context, r Removal) error {
+func (n removal) forget(ctx context.Context, r Removal) error {
 	if other, err := n.isIDReused(ctx, r); err != nil || other {
-		return errors.Join(err, n.closeEncryption(ctx, r.UUID))
+		return errors.Join(err, n.encryption().closeEncryption(ctx, r.UUID))
 	}
 	if err := n.Daemons.Stop(ctx, r.ID); err != nil {
 		return err
 	}
-	if err := n.closeEncryption(ctx, r.UUID); err != nil {
+	if err := n.encryption().closeEncryption(ctx, r.UUID); err != nil {
 		return err
 	}
 	keyring := n.Paths.Keyring(name(r.ID))
@@ -178,7 +178,7 @@ func (n *Node) forget(ctx context.Context, r Removal) error {
 	return err
 }
 
-func (n *Node) checkWiped(ctx context.Context, id storage.DiskID) (State, error) {
+func (n removal) checkWiped(ctx context.Context, id storage.DiskID) (State, error) {
 	d, err := n.Disks.Find(ctx, id)
 	if errors.Is(err, fault.NotFound) {
 		return Done, nil // the disk was removed from the machine
@@ -208,7 +208,7 @@ func (n *Node) Zap(ctx context.Context, id storage.DiskID, token string) error {
 }
 
 // checkRemoved returns an error unless the cluster has removed the OSD whose data is on the given disk.
-func (n *Node) checkRemoved(ctx context.Context, uuid string, id storage.DiskID) error {
+func (n *Env) checkRemoved(ctx context.Context, uuid string, id storage.DiskID) error {
 	e, err := n.byUUID(ctx, uuid)
 	if errors.Is(err, fault.NotFound) {
 		return nil

@@ -33,7 +33,7 @@ type Known struct {
 }
 
 // readSituation reads the current state of the given disks and OSDs.
-func (n *Node) readSituation(ctx context.Context, disks []storage.DiskID, osds []int) (Situation, error) {
+func (n *Env) readSituation(ctx context.Context, disks []storage.DiskID, osds []int) (Situation, error) {
 	var s Situation
 	for _, id := range disks {
 		d, err := n.Disks.Find(ctx, id)
@@ -53,7 +53,7 @@ func (n *Node) readSituation(ctx context.Context, disks []storage.DiskID, osds [
 }
 
 // Now returns the state of a plan's disks and OSDs at two times: when the plan was created (before) and at present (now).
-func (n *Node) Now(ctx context.Context, p plan.Plan) (before, now Situation, err error) {
+func (n *Env) Now(ctx context.Context, p plan.Plan) (before, now Situation, err error) {
 	if err := json.Unmarshal(p.State, &before); err != nil {
 		return before, now, fault.New(fault.Invalid, "read the state of the disks and OSDs that is stored in the plan: %w", err)
 	}
@@ -70,7 +70,7 @@ func (n *Node) Now(ctx context.Context, p plan.Plan) (before, now Situation, err
 }
 
 // Fresh returns fault.Precondition, with the difference, if a plan's disks or OSDs have changed since it was created.
-func (n *Node) Fresh(ctx context.Context, p plan.Plan) error {
+func (n *Env) Fresh(ctx context.Context, p plan.Plan) error {
 	before, now, err := n.Now(ctx, p)
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func statOf(stats []commands.OSDStat, id int) commands.OSDStat {
 }
 
 // Standings returns the state of the OSDs with the given UUIDs. Removed and destroyed OSDs are omitted.
-func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error) {
+func (n *Env) Standings(ctx context.Context, uuids []string) ([]Standing, error) {
 	if len(uuids) == 0 {
 		return nil, nil
 	}
@@ -65,7 +65,7 @@ func (n *Node) Standings(ctx context.Context, uuids []string) ([]Standing, error
 }
 
 // RanHere reports whether an OSD reported this node's name at its last start.
-func (n *Node) RanHere(ctx context.Context, id int) (bool, error) {
+func (n *Env) RanHere(ctx context.Context, id int) (bool, error) {
 	host, err := commands.OSDHostname(ctx, n.Cluster, id)
 	if errors.Is(err, fault.NotFound) { // rebuilt monitors do not know the host until the OSD starts
 		return false, nil

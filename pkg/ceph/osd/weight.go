@@ -59,7 +59,7 @@ func (d *draft) planWeight(ctx context.Context, r *Request, oldSize, size storag
 }
 
 // replacementWeightStep must precede the start of the OSD, because the monitors mark a new OSD in when it boots.
-func (n *Node) replacementWeightStep(r Request) Step {
+func (n *Env) replacementWeightStep(r Request) Step {
 	return Step{
 		Kind: kindWeight, What: fmt.Sprintf("set the CRUSH weight of %s to %.5f", name(*r.Replace), r.Weight),
 		check: func(ctx context.Context) (State, error) { return n.hasWeight(ctx, *r.Replace, r.Weight) },
@@ -67,7 +67,7 @@ func (n *Node) replacementWeightStep(r Request) Step {
 	}
 }
 
-func (n *Node) hasWeight(ctx context.Context, id int, weight float64) (State, error) {
+func (n *Env) hasWeight(ctx context.Context, id int, weight float64) (State, error) {
 	c, err := n.crush(ctx, id)
 	if err != nil || math.Abs(c.Weight-weight) > weightTolerance {
 		return Todo, err

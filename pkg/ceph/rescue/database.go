@@ -28,7 +28,7 @@ func (n *Node) sendDatabase(w http.ResponseWriter) {
 
 // database fetches the monitors' database into a directory.
 func (c *Client) database(ctx context.Context, dir string) error {
-	response, err := c.send(ctx, http.MethodGet, pathDatabase, nil)
+	response, err := c.rpc.Open(ctx, http.MethodGet, pathDatabase, nil)
 	if err != nil {
 		return err
 	}

@@ -35,23 +35,23 @@ func (a *Agent) act(ctx context.Context, action agentapi.Action) (agentapi.Actio
 	var err error
 	switch action.Verb {
 	case agentapi.Locate:
-		return a.locate(action.Disks[0])
+		return a.hardware.locate(action.Disks[0])
 	case agentapi.PlanOSD:
 		if a.OSDs == nil {
 			return agentapi.ActionResult{}, agentapi.ErrNoCluster
 		}
 		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt})
 	case agentapi.PlanNewDisk:
-		p, err = a.planNewDisk(ctx, action.OSD, action.Disks[0])
+		p, err = a.hardware.planNewDisk(ctx, action.OSD, action.Disks[0])
 	case agentapi.PlanFormat:
 		if a.PlanFormat == nil {
 			return agentapi.ActionResult{}, fault.New(fault.Unsupported, "this agent formats no disks")
 		}
 		p, err = a.PlanFormat(ctx, action.Disks[0])
 	case agentapi.PlanStack:
-		p, err = a.planNewStack(action)
+		p, err = a.hardware.planNewStack(action)
 	case agentapi.PlanAdd, agentapi.PlanReplace:
-		p, err = a.planStackChange(ctx, action)
+		p, err = a.hardware.planStackChange(ctx, action)
 	default:
 		err = fault.New(fault.Unsupported, "the agent does not support the action %q", action.Verb)
 	}
@@ -62,7 +62,7 @@ func (a *Agent) act(ctx context.Context, action agentapi.Action) (agentapi.Actio
 }
 
 // freeDisks looks up the disks that a plan is going to use.
-func (a *Agent) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) {
+func (a *hardware) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) {
 	for _, id := range ids {
 		d, err := disk.Named(a.Inventory().Disks, string(id))
 		if err == nil {
@@ -78,7 +78,7 @@ func (a *Agent) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) 
 
 // planNewStack plans a stack with ext4. The user cannot choose the mount point, so the web page cannot be used to mount over a system
 // directory.
-func (a *Agent) planNewStack(action agentapi.Action) (plan.Plan, error) {
+func (a *hardware) planNewStack(action agentapi.Action) (plan.Plan, error) {
 	disks, err := a.freeDisks(action.Disks)
 	if err != nil {
 		return plan.Plan{}, err
@@ -106,7 +106,7 @@ func checkHidesNothing(mount string) error {
 		"choose another name for the stack", mount)
 }
 
-func (a *Agent) planStackChange(ctx context.Context, action agentapi.Action) (plan.Plan, error) {
+func (a *hardware) planStackChange(ctx context.Context, action agentapi.Action) (plan.Plan, error) {
 	s, exists, err := a.Ledger.Stack(action.Name)
 	if err != nil || !exists {
 		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "there is no storage stack %q on %s", action.Name, a.Node))

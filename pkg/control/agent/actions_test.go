@@ -22,7 +22,7 @@ func TestLocateNeverPointsAtTwoDisksAndReportsWhatItCannotDo(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler),
 	})
 	for id, want := range map[storage.DiskID]error{"a": fault.Precondition, "gone": fault.Precondition, "x": fault.NotFound} {
-		if _, err := a.locate(id); !errors.Is(err, want) {
+		if _, err := a.hardware.locate(id); !errors.Is(err, want) {
 			t.Errorf("disk %s: %v, want %v", id, err, want)
 		}
 	}
@@ -31,12 +31,12 @@ func TestLocateNeverPointsAtTwoDisksAndReportsWhatItCannotDo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		_, err := a.locate("c")
+		_, err := a.hardware.locate("c")
 		if state, _ := os.ReadFile(led); err != nil || string(state) != "1" {
 			t.Errorf("the LED is %q: %v", state, err)
 		}
 	}
-	a.locator.replace(nil)
+	a.hardware.locator.replace(nil)
 	if state, _ := os.ReadFile(led); string(state) != "0" {
 		t.Errorf("after the agent has stopped, the LED is %q", state)
 	}

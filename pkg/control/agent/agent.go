@@ -108,7 +108,14 @@ type Agent struct {
 	unplanned []osd.Left
 	orders    sync.Mutex // serializes the orders
 	terms     terms
-	locator   locator
+	hardware  hardware
+}
+
+// hardware describes and locates the node's disks, and plans changes of them. It knows nothing about running plans.
+type hardware struct {
+	*Config
+
+	locator locator
 }
 
 // New returns an agent. Run starts it.
@@ -122,13 +129,15 @@ func New(cfg Config) *Agent {
 	if cfg.Failing == nil {
 		cfg.Failing = func(storage.DiskID) string { return "" }
 	}
-	return &Agent{
+	a := &Agent{
 		Config: cfg, wake: make(chan struct{}), stacksStarted: make(chan struct{}), waiting: "the agent is starting",
 		live: map[plan.ID]executor.Status{}, refused: map[plan.ID]error{}, down: map[string]error{}, proposed: map[plan.ID]bool{},
 		lastErrors: map[string]string{},
 		growths:    map[string]plan.ID{},
 		terms:      terms{book: cfg.Ledger},
 	}
+	a.hardware.Config = &a.Config
+	return a
 }
 
 // lockRetryInterval is how often the agent retries the lock that another process holds.
@@ -141,7 +150,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	defer func() { _ = a.locator.replace(nil) }() // a locate LED left on would later point to the wrong disk
+	defer func() { _ = a.hardware.locator.replace(nil) }() // a locate LED left on would later point to the wrong disk
 	a.set(func() { a.locked, a.waiting = true, "" })
 	disks := a.Inventory().Generation
 	if err := a.bringUp(ctx, false); err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // knownOSDDisks returns the last known disks of this node's OSDs, ordered by their IDs.
-func (a *Agent) knownOSDDisks() ([]osdDisk, error) {
+func (a *hardware) knownOSDDisks() ([]osdDisk, error) {
 	known, err := readOSDDisks(a.Ledger.OSDsFile())
 	list := slices.DeleteFunc(slices.Collect(maps.Values(known)), func(d osdDisk) bool { return d.ID == nil || d.Moved })
 	slices.SortFunc(list, func(a, b osdDisk) int { return *a.ID - *b.ID })
@@ -49,7 +49,7 @@ func addDeadDisks(node *agentapi.Node, known []osdDisk, inventory []storage.Disk
 }
 
 // deadOSDDisks lists the disks of OSDs that are gone or cannot be read.
-func (a *Agent) deadOSDDisks() (ids []storage.DiskID) {
+func (a *hardware) deadOSDDisks() (ids []storage.DiskID) {
 	known, _ := a.knownOSDDisks() // the report has the error
 	disks := a.Inventory().Disks
 	for _, k := range known {
@@ -61,7 +61,7 @@ func (a *Agent) deadOSDDisks() (ids []storage.DiskID) {
 }
 
 // planNewDisk keeps the OSD's encryption, which a dead disk can no longer show.
-func (a *Agent) planNewDisk(ctx context.Context, id int, next storage.DiskID) (plan.Plan, error) {
+func (a *hardware) planNewDisk(ctx context.Context, id int, next storage.DiskID) (plan.Plan, error) {
 	if a.OSDs == nil {
 		return plan.Plan{}, agentapi.ErrNoCluster
 	}

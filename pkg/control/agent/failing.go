@@ -195,7 +195,7 @@ func (a *Agent) proposeRemovals(ctx context.Context) (unplanned []osd.Left, err 
 		p := known[s.UUID]
 		p.ID, p.Moved, p.Retired = &s.ID, !s.Up && !s.Here, false
 		if present[s.UUID] {
-			p.Bay = a.bays().Slot(nameOf(p.Disk, disks))
+			p.Bay = a.hardware.bays().Slot(nameOf(p.Disk, disks))
 		}
 		what, how := troubleOf(s, present[s.UUID], a.Failing(p.Disk))
 		switch down := !s.Up && s.Here; {

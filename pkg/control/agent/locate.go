@@ -34,13 +34,13 @@ func (l *locator) replace(start func() (stop func(), err error)) (err error) {
 	return err
 }
 
-func (a *Agent) bays() enclosure.Machine { return enclosure.Machine{Root: cmp.Or(a.Root, "/")} }
+func (a *hardware) bays() enclosure.Machine { return enclosure.Machine{Root: cmp.Or(a.Root, "/")} }
 
 // locate flashes a disk's light for enclosure.Duration. If the disk has no locate LED, locate reads from it so that its activity light
 // flashes.
 // If the disk is missing or failing, locate reads from all other disks instead, so that only its light stays dark. Reads could make a
 // failing disk fail completely.
-func (a *Agent) locate(id storage.DiskID) (agentapi.ActionResult, error) {
+func (a *hardware) locate(id storage.DiskID) (agentapi.ActionResult, error) {
 	sight, disks := a.Observed(), slices.DeleteFunc(slices.Clone(a.Inventory().Disks), func(d storage.Disk) bool { return !supportsHealth(d) })
 	dark := append(sight.failing(), a.deadOSDDisks()...)
 	for _, m := range sight.Missing {
@@ -66,7 +66,7 @@ func (a *Agent) locate(id storage.DiskID) (agentapi.ActionResult, error) {
 	return agentapi.ActionResult{Located: method}, a.locator.replace(func() (func(), error) { return a.flash(disks) })
 }
 
-func (a *Agent) light(d storage.Disk) (stop func(), err error) {
+func (a *hardware) light(d storage.Disk) (stop func(), err error) {
 	if err := a.bays().SetLED(d.Name, true); err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (a *Agent) light(d storage.Disk) (stop func(), err error) {
 const flashCheck = time.Second
 
 // flash fails if one of the disks cannot be read, because the lights would then point at the wrong disk.
-func (a *Agent) flash(disks []storage.Disk) (stop func(), err error) {
+func (a *hardware) flash(disks []storage.Disk) (stop func(), err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), enclosure.Duration)
 	results := make(chan error, len(disks))
 	for _, d := range disks {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
@@ -212,9 +213,9 @@ func busyVolumes(e ledger.Entry) []plan.DiskID {
 
 // osdRoutes adds the API's routes for OSDs.
 func (a *Agent) osdRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+agentapi.PathOSDs, handle(a, func(r *http.Request) ([]agentapi.OSD, error) { return a.OSDs.List(r.Context()) }))
-	mux.HandleFunc("POST "+agentapi.PathActivate, handle(a, func(r *http.Request) ([]int, error) { return a.activate(r.Context()) }))
-	mux.HandleFunc("POST "+agentapi.PathOSDPlan, handle(a, a.planOSD))
+	mux.HandleFunc("GET "+agentapi.PathOSDs, jsonrpc.HandleRequest(a.Log, bodyLimit, func(r *http.Request) ([]agentapi.OSD, error) { return a.OSDs.List(r.Context()) }))
+	mux.HandleFunc("POST "+agentapi.PathActivate, jsonrpc.HandleRequest(a.Log, bodyLimit, func(r *http.Request) ([]int, error) { return a.activate(r.Context()) }))
+	mux.HandleFunc("POST "+agentapi.PathOSDPlan, jsonrpc.HandleRequest(a.Log, bodyLimit, a.planOSD))
 }
 
 func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {

@@ -18,6 +18,6 @@ func (a *Agent) Report() ([]byte, error) {
 
 // Locate flashes the light of the disk with the given ID for a while, and returns the name of the method that it used.
 func (a *Agent) Locate(disk string) (method string, err error) {
-	result, err := a.locate(storage.DiskID(disk))
+	result, err := a.hardware.locate(storage.DiskID(disk))
 	return result.Located, err
 }

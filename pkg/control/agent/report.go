@@ -42,17 +42,17 @@ func (a *Agent) report(context.Context, struct{}) (agentapi.Node, error) {
 	sight := a.Observed()
 	for _, d := range inventory.Disks {
 		if !d.Because(storage.ReasonKind) && !d.Because(storage.ReasonHidden) {
-			node.Disks = append(node.Disks, a.describeDisk(d, inventory.Disks, sight))
+			node.Disks = append(node.Disks, a.hardware.describeDisk(d, inventory.Disks, sight))
 		}
 	}
-	known, err := a.knownOSDDisks()
+	known, err := a.hardware.knownOSDDisks()
 	if inventory.Generation > 0 {
 		addDeadDisks(&node, known, inventory.Disks)
 	}
 	return node, errors.Join(err, a.addStacks(&node, sight))
 }
 
-func (a *Agent) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) agentapi.Disk {
+func (a *hardware) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) agentapi.Disk {
 	health, _ := sight.HealthOf(d.ID)
 	shown := agentapi.Disk{
 		ID: d.ID, Device: d.Name, Serial: d.Serial, WWN: d.WWN, Model: d.Model, Bay: a.bays().Slot(d.Name), Size: d.Size, SSD: !d.Rotational,

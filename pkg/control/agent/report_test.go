@@ -23,7 +23,7 @@ func TestThePageOffersToWipeOnlyUnusedDisksWithKnownContents(t *testing.T) {
 		var a Agent
 		a.Root = t.TempDir()
 		d := storage.Disk{ID: "D1", Reasons: []storage.Reason{{Code: c.reason}}, Contents: []storage.Content{{OSD: c.label}}}
-		if got := a.describeDisk(d, nil, Sight{}).Wipeable; got != c.want {
+		if got := a.hardware.describeDisk(d, nil, Sight{}).Wipeable; got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}

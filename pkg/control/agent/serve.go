@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
-	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -29,42 +28,18 @@ func (a *Agent) Serve(ctx context.Context, listener net.Listener) error {
 // Handler routes the API's paths.
 func (a *Agent) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+agentapi.PathStatus, handle(a, func(*http.Request) (agentapi.Status, error) { return a.Status() }))
-	mux.HandleFunc("GET "+agentapi.PathInventory, handle(a, a.inventory))
-	mux.HandleFunc("GET "+agentapi.PathPlans, handle(a, func(*http.Request) ([]agentapi.Plan, error) { return a.Plans() }))
-	mux.HandleFunc("POST "+agentapi.PathPlans, handle(a, a.propose))
+	mux.HandleFunc("GET "+agentapi.PathStatus, jsonrpc.HandleRequest(a.Log, bodyLimit, func(*http.Request) (agentapi.Status, error) { return a.Status() }))
+	mux.HandleFunc("GET "+agentapi.PathInventory, jsonrpc.HandleRequest(a.Log, bodyLimit, a.inventory))
+	mux.HandleFunc("GET "+agentapi.PathPlans, jsonrpc.HandleRequest(a.Log, bodyLimit, func(*http.Request) ([]agentapi.Plan, error) { return a.Plans() }))
+	mux.HandleFunc("POST "+agentapi.PathPlans, jsonrpc.HandleRequest(a.Log, bodyLimit, a.propose))
 	mux.HandleFunc("GET "+agentapi.PathPlans+"/{id}/"+agentapi.PathWatch, a.watch)
-	mux.HandleFunc("POST "+agentapi.PathPlans+"/{id}/{verb}", handle(a, a.verb))
+	mux.HandleFunc("POST "+agentapi.PathPlans+"/{id}/{verb}", jsonrpc.HandleRequest(a.Log, bodyLimit, a.verb))
 	mux.Handle("POST "+agentapi.PathNode, jsonrpc.Handle(a.report))
 	mux.Handle("POST "+agentapi.PathAct, jsonrpc.Handle(a.act))
 	if a.OSDs != nil {
 		a.osdRoutes(mux)
 	}
 	return mux
-}
-
-// handle responds with the result of fn.
-func handle[A any](a *Agent, fn func(*http.Request) (A, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
-		response, err := fn(r)
-		if err != nil {
-			a.fail(w, r, err)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		if err := json.NewEncoder(w).Encode(response); err != nil {
-			a.Log.Debug("call was cancelled", logging.KeyMethod, r.URL.Path, logging.KeyError, err)
-		}
-	}
-}
-
-// fail sends an error with its class, by which the client distinguishes errors.
-func (a *Agent) fail(w http.ResponseWriter, r *http.Request, err error) {
-	a.Log.Warn("call failed", logging.KeyMethod, r.URL.Path, logging.KeyError, err)
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(http.StatusConflict)
-	_ = json.NewEncoder(w).Encode(jsonrpc.FailureOf(err)) // fails only if the client disconnected
 }
 
 func (a *Agent) inventory(*http.Request) (agentapi.Inventory, error) {
@@ -131,7 +106,7 @@ func (a *Agent) watch(w http.ResponseWriter, r *http.Request) {
 		changed := a.Changed()
 		e, err := a.Ledger.Find(plan.ID(r.PathValue("id")))
 		if err != nil && last == "" {
-			a.fail(w, r, err)
+			jsonrpc.Respond(w, nil, err)
 			return
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
@@ -42,10 +43,8 @@ const (
 // Run checks the cluster until ctx is done.
 func (a *Adviser) Run(ctx context.Context) {
 	for pause := minAdviseInterval; ; {
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		start := time.Now()
 		if _, leads := a.Log.Leads(); leads {

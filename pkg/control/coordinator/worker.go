@@ -59,10 +59,8 @@ func (w *Worker) Run(ctx context.Context) error {
 		case <-changed:
 		case <-time.After(recheckInterval):
 		}
-		select { // limit how often the loop runs
-		case <-ctx.Done():
+		if !wait.For(ctx, recheckInterval/4) { // limit how often the loop runs
 			return nil
-		case <-time.After(recheckInterval / 4):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
@@ -145,10 +146,8 @@ func (p *Planner) Guard(ctx context.Context, leads func() bool) {
 				p.balance.Store(nil) // the new leader measures the balance
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, again) {
 			return
-		case <-time.After(again):
 		}
 	}
 }

@@ -51,7 +51,7 @@ func checkRequest(r backupapi.AddRequest) error {
 	return nil
 }
 
-func (x *session) checkNewTarget(ctx context.Context, r backupapi.AddRequest) error {
+func (x repositories) checkNewTarget(ctx context.Context, r backupapi.AddRequest) error {
 	if err := checkRequest(r); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (x *session) checkNewTarget(ctx context.Context, r backupapi.AddRequest) er
 	return nil
 }
 
-func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
+func (x repositories) addTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
 	if err := x.checkNewTarget(ctx, r); err != nil {
 		return added, err
 	}
@@ -83,7 +83,7 @@ func (x *session) addTarget(ctx context.Context, r backupapi.AddRequest) (added 
 }
 
 // openNewTarget stores a new repository's password before it creates the repository, so that an interrupted call can be repeated.
-func (x *session) openNewTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
+func (x repositories) openNewTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
 	old, err := x.findTarget(ctx, r.Name)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return added, err
@@ -163,7 +163,7 @@ func droppedSettings(old, t target) (warnings []string) {
 }
 
 // checkUnique refuses a second name for a repository, because the lease that keeps its runs apart belongs to the name.
-func (x *session) checkUnique(ctx context.Context, name, id string) error {
+func (x repositories) checkUnique(ctx context.Context, name, id string) error {
 	all, err := x.targets(ctx)
 	if i := slices.IndexFunc(all, func(t target) bool { return t.Repository == id && t.Name != name }); i >= 0 {
 		return fault.New(fault.Exists, "this repository has already been added as target %s", all[i].Name)
@@ -171,7 +171,7 @@ func (x *session) checkUnique(ctx context.Context, name, id string) error {
 	return err
 }
 
-func (x *session) createRepository(ctx context.Context, t target, repo restic.Repository, r backupapi.AddRequest) (string, error) {
+func (x repositories) createRepository(ctx context.Context, t target, repo restic.Repository, r backupapi.AddRequest) (string, error) {
 	switch entries, _ := os.ReadDir(t.Location); {
 	case t.Repository != "":
 		return "", fault.New(fault.Exists, "target %s exists, and its repository is not in %s: check that the disk is mounted. For a new "+
@@ -206,7 +206,7 @@ func isForeign(e fs.DirEntry) bool {
 }
 
 // assess reports whether a target is stored in this cluster, and warns of what it does not protect against.
-func (x *session) assess(ctx context.Context, t target) (local bool, warnings []string) {
+func (x repositories) assess(ctx context.Context, t target) (local bool, warnings []string) {
 	if server := backup.S3Endpoint(t.Location); server.Host != "" {
 		local = x.IsOwnS3(ctx, server.Host, server.Port)
 	} else if isPlainHTTP(t.Location) {

@@ -70,21 +70,11 @@ const (
 	stepTimeout = 2 * time.Minute
 )
 
-// Service protects the volumes of one cluster.
+// Service takes the snapshots and backups of one machine.
 type Service struct {
-	Config
+	*machine
 
-	usb      *usb.Mounter
-	wake     wait.Loop
-	mounting sync.Mutex // keeps a new mount point from being taken for a stale one
-	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
-	commanding sync.RWMutex
-	restoring  *keylock.Locks // by the volume that receives files
-	repairs    sync.Map       // a *sync.Once for each cache directory
-	otherDisks sync.Map       // see isConnected
-
-	browsing sync.Mutex
-	browsed  map[string]*browsed // by the ID of the snapshot
+	restoring *keylock.Locks // by the volume that receives files
 
 	mu       sync.Mutex
 	jobs     map[*job]bool
@@ -93,16 +83,34 @@ type Service struct {
 	wasRead  bool
 	failing  time.Time // since when the state cannot be read
 	lastFail error
+}
+
+// machine has the settings, disks, mount points and files that all jobs on this machine share.
+type machine struct {
+	Config
+
+	usb      *usb.Mounter
+	wake     wait.Loop
+	mounting sync.Mutex // keeps a new mount point from being taken for a stale one
+	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
+	commanding sync.RWMutex
+	repairs    sync.Map // a *sync.Once for each cache directory
+	otherDisks sync.Map // see isConnected
+
+	browsing sync.Mutex
+	browsed  map[string]*browsed // by the ID of the snapshot
+
+	sweeping sync.Mutex
 	swept    time.Time // see sweepDue
 	noStrays bool
 }
 
 // New returns a service that does nothing until it is called.
 func New(c Config) *Service {
-	return &Service{
-		Config: c, wake: wait.NewLoop(), jobs: map[*job]bool{}, restoring: keylock.New(), browsed: map[string]*browsed{},
+	return &Service{jobs: map[*job]bool{}, restoring: keylock.New(), machine: &machine{
+		Config: c, wake: wait.NewLoop(), browsed: map[string]*browsed{},
 		usb: &usb.Mounter{Finder: usb.Finder{Disks: disk.Config{FSID: c.FSID}, Run: c.Runner}},
-	}
+	}}
 }
 
 // job is a piece of work that may have a volume mounted.
@@ -184,27 +192,17 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 		})
 	}
 	if mounts, _ := os.ReadDir(s.path("mounts")); len(v.volumes)+len(mounts)+len(s.commandFiles()) > 0 {
-		start("volumes", func(ctx context.Context, x *session) error { return x.tendVolumes(ctx, v) })
+		start("volumes", func(ctx context.Context, x *session) error { return x.scheduler.tendVolumes(ctx, v) })
 	}
 	if s.sweepDue(v) {
-		start("stray snapshots", func(ctx context.Context, x *session) error { return x.sweepSnapshots(ctx) })
+		start("stray snapshots", func(ctx context.Context, x *session) error { return x.temporaries.sweepSnapshots(ctx) })
 	}
 	if len(s.browsedVolumes()) > 0 {
-		start("browsed snapshots", func(ctx context.Context, x *session) error { return x.closeSnapshots(ctx, browseIdle) })
+		start("browsed snapshots", func(ctx context.Context, x *session) error { return x.temporaries.closeSnapshots(ctx, browseIdle) })
 	}
 	for _, t := range v.targets {
-		start("target "+t.Name, func(ctx context.Context, x *session) error { return x.tendTarget(ctx, t, v) })
+		start("target "+t.Name, func(ctx context.Context, x *session) error { return x.saver.tendTarget(ctx, t, v) })
 	}
-}
-
-// session has the connections for one job.
-type session struct {
-	*Service
-	store
-
-	csi      *csiclient.Client
-	progress func(string)
-	changed  bool
 }
 
 func (s *Service) withSession(ctx context.Context, do func(context.Context, *session) error) error {
@@ -217,7 +215,7 @@ func (s *Service) withSession(ctx context.Context, do func(context.Context, *ses
 		return err
 	}
 	defer client.Close()
-	x := &session{Service: s, store: st, csi: client, progress: func(string) {}}
+	x := newSession(&access{machine: s.machine, store: st, csi: client, progress: func(string) {}, refresh: s.refresh})
 	err = do(ctx, x)
 	if x.changed {
 		_, _ = s.refresh(ctx) // the next pass tries again
@@ -228,14 +226,14 @@ func (s *Service) withSession(ctx context.Context, do func(context.Context, *ses
 	return err
 }
 
-func (x *session) say(format string, args ...any) { x.progress(fmt.Sprintf(format, args...)) }
+func (x *access) say(format string, args ...any) { x.progress(fmt.Sprintf(format, args...)) }
 
-func (s *Service) path(names ...string) string {
+func (s *machine) path(names ...string) string {
 	return filepath.Join(s.DataDir, DirName, filepath.Join(names...))
 }
 
 // lookUp returns the record of a volume or snapshot in any state, or nil.
-func (x *session) lookUp(ctx context.Context, kind string, driver storage.Driver, name string) (*volumeapi.Record, error) {
+func (x *access) lookUp(ctx context.Context, kind string, driver storage.Driver, name string) (*volumeapi.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	found, err := x.csi.Admin().Lookup(ctx, volumeapi.Query{Kind: kind, Driver: driver, Name: name, Adopted: true})
@@ -255,25 +253,27 @@ func (s *Service) Register(mux *http.ServeMux) {
 		v, err := s.refresh(ctx)
 		return s.withoutReplaced(ctx, v.rows(s.Now())), err
 	})
-	backupapi.Protect.Handle(mux, quiet(serve(s, (*session).protect)))
-	backupapi.AddTarget.Handle(mux, serve(s, (*session).addTarget))
-	backupapi.Targets.Handle(mux, quiet(serve(s, (*session).listTargets)))
-	backupapi.Password.Handle(mux, quiet(serve(s, (*session).password)))
-	backupapi.RemoveTarget.Handle(mux, quiet(serve(s, (*session).removeTarget)))
-	backupapi.Run.Handle(mux, serve(s, (*session).runByHand))
-	backupapi.List.Handle(mux, serve(s, (*session).list))
-	backupapi.Restore.Handle(mux, serve(s, (*session).restore))
-	backupapi.RestoreFromSnapshot.Handle(mux, serve(s, (*session).restoreFromSnapshot))
+	backupapi.Protect.Handle(mux, quiet(serve(s, newScheduler, scheduler.protect)))
+	backupapi.AddTarget.Handle(mux, serve(s, newRepositories, repositories.addTarget))
+	backupapi.Targets.Handle(mux, quiet(serve(s, newRepositories, repositories.listTargets)))
+	backupapi.Password.Handle(mux, quiet(serve(s, newRepositories, repositories.password)))
+	backupapi.RemoveTarget.Handle(mux, quiet(serve(s, newRepositories, repositories.removeTarget)))
+	backupapi.Run.Handle(mux, serve(s, newSaver, saver.runByHand))
+	backupapi.List.Handle(mux, serve(s, newRepositories, repositories.list))
+	backupapi.Restore.Handle(mux, serve(s, newRestorer, restorer.restore))
+	backupapi.RestoreFromSnapshot.Handle(mux, serve(s, newRestorer, restorer.restoreFromSnapshot))
 	backupapi.CheckRestored.Handle(mux, func(ctx context.Context, v backupapi.Marked) (jsonrpc.None, error) {
 		return jsonrpc.None{}, s.CheckRestored(ctx, v)
 	})
-	backupapi.Test.Handle(mux, serve(s, (*session).testByHand))
-	backupapi.Delete.Handle(mux, serve(s, (*session).deleteBackup))
-	backupapi.Files.Handle(mux, serve(s, (*session).files))
-	backupapi.Find.Handle(mux, serve(s, (*session).find))
+	backupapi.Test.Handle(mux, serve(s, newSaver, saver.testByHand))
+	backupapi.Delete.Handle(mux, serve(s, newRepositories, repositories.deleteBackup))
+	backupapi.Files.Handle(mux, serve(s, newRestorer, restorer.files))
+	backupapi.Find.Handle(mux, serve(s, newRestorer, restorer.find))
 }
 
-func serve[Q, A any](s *Service, do func(*session, context.Context, Q) (A, error)) func(context.Context, Q, func(string)) (A, error) {
+func serve[P, Q, A any](
+	s *Service, newPart func(*access) P, do func(P, context.Context, Q) (A, error),
+) func(context.Context, Q, func(string)) (A, error) {
 	return func(ctx context.Context, request Q, progress func(string)) (response A, err error) {
 		if !s.Ready() {
 			return response, fault.New(fault.Unavailable, "the cluster or its CSI services are not up: `%s` shows why", s.Command("status"))
@@ -282,7 +282,7 @@ func serve[Q, A any](s *Service, do func(*session, context.Context, Q) (A, error
 		defer end()
 		err = s.withSession(work, func(ctx context.Context, x *session) (err error) {
 			x.progress = progress
-			response, err = do(x, ctx, request)
+			response, err = do(newPart(x.access), ctx, request)
 			return err
 		})
 		return response, err

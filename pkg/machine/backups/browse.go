@@ -28,10 +28,9 @@ type Content struct {
 }
 
 func (s *Service) runJob(ctx context.Context, do func(context.Context, *session) error) error {
-	_, err := quiet(serve(s, func(x *session, ctx context.Context, none jsonrpc.None) (jsonrpc.None, error) {
+	_, err := quiet(serve(s, newSession, func(x *session, ctx context.Context, none jsonrpc.None) (jsonrpc.None, error) {
 		return none, do(ctx, x)
-	}))(
-		ctx, jsonrpc.None{})
+	}))(ctx, jsonrpc.None{})
 	return err
 }
 
@@ -39,9 +38,9 @@ func (s *Service) runJob(ctx context.Context, do func(context.Context, *session)
 func (s *Service) Browse(ctx context.Context, from Source, work func(context.Context, Content) error) error {
 	return s.runJob(ctx, func(ctx context.Context, x *session) error {
 		if from.Snapshot != "" {
-			return x.browseSnapshot(ctx, from.Snapshot, work)
+			return x.temporaries.browseSnapshot(ctx, from.Snapshot, work)
 		}
-		return x.read(ctx, backupapi.Backup{Target: from.Target}, func(repo restic.Repository) error {
+		return x.restorer.read(ctx, backupapi.Backup{Target: from.Target}, func(repo restic.Repository) error {
 			all, err := backup.List(ctx, repo)
 			i := slices.IndexFunc(all, func(b backup.Backup) bool { return from.Backup != "" && b.HasID(from.Backup) })
 			if i < 0 {
@@ -78,7 +77,7 @@ func (s *Service) RestoreInto(
 			return err
 		}
 		return s.withSession(ctx, func(ctx context.Context, x *session) error {
-			return x.withMountPoint(ctx, func(m mountPoint) (err error) {
+			return x.temporaries.withMountPoint(ctx, func(m mountPoint) (err error) {
 				if err = x.csi.Mount(ctx, v, csiclient.MountOptions{Target: m.path(), Temporary: true, Confined: true}); err == nil {
 					err = browse.Seal(m.path())
 				}
@@ -93,9 +92,9 @@ func (s *Service) RestoreInto(
 	return r, err
 }
 
-func (x *session) restoreFromSnapshot(ctx context.Context, request backupapi.SnapshotRequest) (path string, err error) {
+func (x restorer) restoreFromSnapshot(ctx context.Context, request backupapi.SnapshotRequest) (path string, err error) {
 	x.say("mounting the snapshot")
-	err = x.browseSnapshot(ctx, request.Snapshot, func(ctx context.Context, content Content) error {
+	err = x.temporaries.browseSnapshot(ctx, request.Snapshot, func(ctx context.Context, content Content) error {
 		entry, err := content.Stat(ctx, string(request.Path))
 		if err == nil {
 			x.say("copying the files")
@@ -103,7 +102,7 @@ func (x *session) restoreFromSnapshot(ctx context.Context, request backupapi.Sna
 		}
 		return err
 	})
-	_ = x.closeSnapshots(context.WithoutCancel(ctx), 0) // the next pass tries again
+	_ = x.temporaries.closeSnapshots(context.WithoutCancel(ctx), 0) // the next pass tries again
 	return backup.Printable(path), err
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // runByHand backs up one volume, or all that have a rule for backups.
-func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (saved []backupapi.Saved, err error) {
+func (x saver) runByHand(ctx context.Context, request backupapi.RunRequest) (saved []backupapi.Saved, err error) {
 	volumes, err := x.volumesToRun(ctx, request)
 	if err != nil {
 		return nil, err
@@ -30,16 +30,16 @@ func (x *session) runByHand(ctx context.Context, request backupapi.RunRequest) (
 }
 
 // runVolume follows the rule that the volume has when its turn comes.
-func (x *session) runVolume(ctx context.Context, request backupapi.RunRequest, v volumeState) (saved backupapi.Saved, err error) {
+func (x saver) runVolume(ctx context.Context, request backupapi.RunRequest, v volumeState) (saved backupapi.Saved, err error) {
 	if on := v.Commands.Machine; on != "" && on != x.Machine {
 		return saved, fault.New(fault.Precondition, "the backups of volume %s have commands on %s: run this command there", v.Name, on)
 	}
-	t, err := x.findTarget(ctx, cmp.Or(request.Target, v.Target))
+	t, err := x.repositories.findTarget(ctx, cmp.Or(request.Target, v.Target))
 	if err != nil {
 		return saved, err
 	}
 	var hasMoved bool
-	err = x.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
+	err = x.repositories.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
 		if v, err = x.reload(ctx, v); err != nil || request.Volume == "" && v.Backups.IsZero() {
 			return err
 		}
@@ -54,7 +54,7 @@ func (x *session) runVolume(ctx context.Context, request backupapi.RunRequest, v
 	return saved, err
 }
 
-func (x *session) backUpByHand(ctx context.Context, t target, v volumeState) (backupapi.Saved, error) {
+func (x saver) backUpByHand(ctx context.Context, t target, v volumeState) (backupapi.Saved, error) {
 	result, err := x.backUp(ctx, t, v, false)
 	state, unknown := load[targetState](context.WithoutCancel(ctx), x.store, targetKey(t.Name))
 	saved := backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged}
@@ -64,7 +64,7 @@ func (x *session) backUpByHand(ctx context.Context, t target, v volumeState) (ba
 	return saved, x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
 }
 
-func (x *session) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {
+func (x saver) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {
 	if request.Volume == "" {
 		all, err := x.view(ctx)
 		list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() })

@@ -14,9 +14,9 @@ import (
 )
 
 // candidates returns the backups that match a query at any time. It fails if a target cannot be read, because that may have a newer one.
-func (x *session) candidates(ctx context.Context, query backupapi.Query) (listing, error) {
+func (x restorer) candidates(ctx context.Context, query backupapi.Query) (listing, error) {
 	query.At, query.ID = time.Time{}, ""
-	found, err := x.listReadable(ctx, query)
+	found, err := x.repositories.listReadable(ctx, query)
 	if err != nil && len(found.backups) > 0 {
 		err = fault.Advise(err, "other-backup", ". To use another target anyway, name it with --from")
 	}
@@ -27,7 +27,7 @@ func (x *session) candidates(ctx context.Context, query backupapi.Query) (listin
 }
 
 // chooseSome is choose with an error if nothing matches.
-func (x *session) chooseSome(found []backupapi.Backup, selector backup.Selector) ([]backupapi.Backup, error) {
+func (x restorer) chooseSome(found []backupapi.Backup, selector backup.Selector) ([]backupapi.Backup, error) {
 	found = slices.DeleteFunc(slices.Clone(found), func(b backupapi.Backup) bool { return !b.HasID(selector.ID) })
 	chosen, err := choose(found, selector, x.Now())
 	switch {
@@ -64,7 +64,7 @@ func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (
 }
 
 // checkChoice returns an error with two IDs if the user may have meant another backup than the chosen one.
-func (s *Service) checkChoice(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector) error {
+func (s *machine) checkChoice(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector) error {
 	isOwn := func(b backup.Backup) bool { return b.Volume.Cluster == s.FSID }
 	doubt := selector.Doubt(withoutTargets(found), chosen.Backup, isOwn, s.Now())
 	if doubt == nil {

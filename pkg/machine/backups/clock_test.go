@@ -62,8 +62,8 @@ func TestTheClockJumps(t *testing.T) {
 	do(func(ctx context.Context, x *session) error {
 		v, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.CephFS})
 		_, taken := x.csi.Snapshot(ctx, v, "by-hand")
-		_, added := x.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
-		_, set := x.protect(ctx, backupapi.ProtectRequest{Volume: "data", Snapshots: &retention.Rule{Daily: 2},
+		_, added := x.repositories.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
+		_, set := x.scheduler.protect(ctx, backupapi.ProtectRequest{Volume: "data", Snapshots: &retention.Rule{Daily: 2},
 			Backups: &retention.Rule{Daily: 2}})
 		return errors.Join(created, taken, added, set)
 	})
@@ -85,7 +85,7 @@ func TestTheClockJumps(t *testing.T) {
 		}
 		do(func(ctx context.Context, x *session) error {
 			var backups, snapshots []string
-			list, err := x.list(ctx, backupapi.Query{})
+			list, err := x.repositories.list(ctx, backupapi.Query{})
 			for _, b := range list {
 				backups = append(backups, b.Time.Format(time.DateOnly))
 			}
@@ -119,11 +119,11 @@ func TestTheClockJumps(t *testing.T) {
 
 // checkTargetAddedAgain checks that the web page can know of backups that no volume's history records any more.
 func checkTargetAddedAgain(ctx context.Context, t *testing.T, x *session) error {
-	before, found := x.findTarget(ctx, "usb")
-	_, stopped := x.protect(ctx, backupapi.ProtectRequest{Volume: "data", Backups: &retention.Rule{}})
-	_, removed := x.removeTarget(ctx, "usb")
-	_, added := x.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: before.Location, Access: before.Access})
-	after, stored := x.findTarget(ctx, "usb")
+	before, found := x.repositories.findTarget(ctx, "usb")
+	_, stopped := x.scheduler.protect(ctx, backupapi.ProtectRequest{Volume: "data", Backups: &retention.Rule{}})
+	_, removed := x.repositories.removeTarget(ctx, "usb")
+	_, added := x.repositories.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: before.Location, Access: before.Access})
+	after, stored := x.repositories.findTarget(ctx, "usb")
 	if before.HadBackups || !after.HadBackups {
 		t.Errorf("HadBackups is %t for the new repository, and %t after it was added again", before.HadBackups, after.HadBackups)
 	}
@@ -146,7 +146,7 @@ func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
 			var jobs sync.WaitGroup
 			s.pass(ctx, &jobs)
 			jobs.Wait()
-			backups, err := x.list(ctx, backupapi.Query{})
+			backups, err := x.repositories.list(ctx, backupapi.Query{})
 			all, failed := x.csi.Admin().Records(ctx)
 			snapshots := slices.DeleteFunc(all.Records, func(r volumeapi.Record) bool { return !strings.HasPrefix(r.Name, "data-auto-") })
 			if len(backups) != want || len(snapshots) != want {
@@ -160,9 +160,9 @@ func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
 	}
 	day(1, func(ctx context.Context, x *session) error {
 		_, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.RBD, Block: true, Bytes: 8 * storage.MiB})
-		_, added := x.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
+		_, added := x.repositories.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
 		rule := &retention.Rule{Daily: 1}
-		_, set := x.protect(ctx, backupapi.ProtectRequest{Volume: "data", Snapshots: rule, Backups: rule})
+		_, set := x.scheduler.protect(ctx, backupapi.ProtectRequest{Volume: "data", Snapshots: rule, Backups: rule})
 		return errors.Join(created, added, set)
 	})
 	day(2, func(ctx context.Context, x *session) error {
@@ -174,7 +174,7 @@ func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
 			x.editTarget(ctx, "usb", func(s *targetState) { s.recordTest(restic.ErrDamaged, 100, now, now) }))
 	})
 	day(1, func(ctx context.Context, x *session) error {
-		_, err := x.testByHand(ctx, backupapi.TestRequest{})
+		_, err := x.saver.testByHand(ctx, backupapi.TestRequest{})
 		return errors.Join(err, setRollback(ctx, x, nil))
 	})
 }
@@ -191,7 +191,7 @@ func TestAScheduledBackupOfAWipedVolumeRaisesACode(t *testing.T) {
 			now = now.Add(after)
 			s.pass(ctx, &jobs)
 			jobs.Wait()
-			list, err := x.list(ctx, backupapi.Query{})
+			list, err := x.repositories.list(ctx, backupapi.Query{})
 			if got := codesOf(s.seen, now); err != nil || len(list) != backups || !slices.Equal(got, want) {
 				t.Errorf("at %v: %d backups, and the codes %q: %v", now, len(list), got, err)
 			}
@@ -199,8 +199,8 @@ func TestAScheduledBackupOfAWipedVolumeRaisesACode(t *testing.T) {
 		v, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.CephFS})
 		mounted := x.csi.Mount(ctx, v, csiclient.MountOptions{Target: dir, Temporary: true})
 		written := os.WriteFile(filepath.Join(dir, "a"), nil, 0o600)
-		_, added := x.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
-		_, set := x.protect(ctx, backupapi.ProtectRequest{
+		_, added := x.repositories.addTarget(ctx, backupapi.AddRequest{Name: "usb", Location: filepath.Join(t.TempDir(), "usb")})
+		_, set := x.scheduler.protect(ctx, backupapi.ProtectRequest{
 			Volume: "data", Backups: &retention.Rule{Daily: 9}, At: new(retention.TimeOfDay(11 * 60)),
 		})
 		expect(0, 1)
@@ -208,7 +208,7 @@ func TestAScheduledBackupOfAWipedVolumeRaisesACode(t *testing.T) {
 		expect(22*time.Hour, 1)
 		expect(time.Hour, 2, string(codes.BackupEmpty))
 		expect(24*time.Hour, 3, string(codes.BackupEmpty))
-		_, confirmed := x.runByHand(ctx, backupapi.RunRequest{})
+		_, confirmed := x.saver.runByHand(ctx, backupapi.RunRequest{})
 		expect(24*time.Hour, 5)
 		return errors.Join(created, mounted, written, added, set, wiped, confirmed, x.csi.Unmount(ctx, v, ""))
 	})

@@ -46,16 +46,16 @@ type commandPair struct {
 // owedSuffix marks a copy of the file that exists from before the first command until the second one has run.
 const owedSuffix = ".owed"
 
-func (s *Service) commandPath(name string) string {
+func (s *machine) commandPath(name string) string {
 	return filepath.Join(s.DataDir, CommandsDirName, filepath.Base(name))
 }
 
-func (s *Service) commandFiles() []fs.DirEntry {
+func (s *machine) commandFiles() []fs.DirEntry {
 	entries, _ := os.ReadDir(filepath.Join(s.DataDir, CommandsDirName)) // the directory may not exist
 	return entries
 }
 
-func (s *Service) readCommands(name string) (pair commandPair, err error) {
+func (s *machine) readCommands(name string) (pair commandPair, err error) {
 	data, err := os.ReadFile(s.commandPath(name))
 	if err == nil && json.Unmarshal(data, &pair) != nil { // the error could quote a password
 		err = fault.New(fault.Precondition, "%s is damaged", s.commandPath(name))
@@ -63,7 +63,7 @@ func (s *Service) readCommands(name string) (pair commandPair, err error) {
 	return pair, err
 }
 
-func (s *Service) writeCommands(name string, pair commandPair) error {
+func (s *machine) writeCommands(name string, pair commandPair) error {
 	data, err := json.Marshal(pair)
 	if err = cmp.Or(err, os.MkdirAll(filepath.Join(s.DataDir, CommandsDirName), 0o700)); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (s *Service) writeCommands(name string, pair commandPair) error {
 }
 
 // commandsOf returns the commands of a volume that has them on this machine.
-func (s *Service) commandsOf(v volumeState) (commandPair, error) {
+func (s *machine) commandsOf(v volumeState) (commandPair, error) {
 	pair, err := s.readCommands(v.Commands.File)
 	if err == nil && volumeKey(pair.Type, pair.Volume) != v.key() {
 		err = errors.New("they belong to another volume")
@@ -85,7 +85,7 @@ func (s *Service) commandsOf(v volumeState) (commandPair, error) {
 }
 
 // applyCommands changes a volume's commands, and returns them if this machine has them.
-func (s *Service) applyCommands(v *volumeState, request backupapi.ProtectRequest) (pair commandPair, err error) {
+func (s *machine) applyCommands(v *volumeState, request backupapi.ProtectRequest) (pair commandPair, err error) {
 	var unknown error
 	if on := v.Commands.Machine; on == s.Machine {
 		pair, unknown = s.commandsOf(*v)
@@ -117,7 +117,7 @@ func (s *Service) applyCommands(v *volumeState, request backupapi.ProtectRequest
 }
 
 // noteLostCommands notifies all machines that a volume's commands are gone with their machine, or with its data directory.
-func (x *session) noteLostCommands(ctx context.Context, v volumeState) error {
+func (x hooks) noteLostCommands(ctx context.Context, v volumeState) error {
 	var isLost bool
 	switch on := v.Commands.Machine; on {
 	case "":
@@ -140,7 +140,7 @@ func (x *session) noteLostCommands(ctx context.Context, v volumeState) error {
 
 // betweenCommands runs work between a volume's commands. The second one also runs if the first one or the work has failed, because it may
 // have to release a database.
-func (x *session) betweenCommands(ctx context.Context, v volumeState, work func() error) error {
+func (x hooks) betweenCommands(ctx context.Context, v volumeState, work func() error) error {
 	x.commanding.RLock()
 	defer x.commanding.RUnlock()
 	now, err := load[volumeState](ctx, x.store, v.key()) // the backup may have waited for hours
@@ -166,7 +166,7 @@ func (x *session) betweenCommands(ctx context.Context, v volumeState, work func(
 
 // runCommand passes the command in the environment, because it may contain a password. For the same reason the output is not in the error.
 // It goes to a file, which also lets the command leave a program running.
-func (x *session) runCommand(ctx context.Context, pair commandPair, when, text string) error {
+func (x hooks) runCommand(ctx context.Context, pair commandPair, when, text string) error {
 	if text == "" {
 		return nil
 	}
@@ -197,7 +197,7 @@ func (x *session) runCommand(ctx context.Context, pair commandPair, when, text s
 }
 
 // cleanUpCommands runs the second commands that a killed supervisor still owes, and removes the files that no volume uses.
-func (x *session) cleanUpCommands(ctx context.Context) (err error) {
+func (x hooks) cleanUpCommands(ctx context.Context) (err error) {
 	if len(x.commandFiles()) == 0 || !x.commanding.TryLock() {
 		return nil
 	}

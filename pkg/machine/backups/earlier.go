@@ -19,7 +19,7 @@ import (
 
 // recordExisting enters the backups of a target that was just added into the history of their volumes. Those on a removable target count
 // only as earlier ones, because a last backup there would make the volume's rule expire them.
-func (x *session) recordExisting(ctx context.Context, t target, all []backup.Backup) (err error) {
+func (x repositories) recordExisting(ctx context.Context, t target, all []backup.Backup) (err error) {
 	for _, b := range (backup.Selector{}).Newest(all, x.Now()) {
 		r, unread := x.lookUp(ctx, record.KindVolume, backup.DriverOf(b.Volume.Type), b.Volume.Name)
 		err = errors.Join(err, unread)

@@ -21,16 +21,16 @@ func fileOf(e restic.Entry, b backupapi.Backup) backupapi.File {
 }
 
 // read runs work on the repository that has a backup.
-func (x *session) read(ctx context.Context, b backupapi.Backup, work func(restic.Repository) error) error {
-	t, err := x.findTarget(ctx, b.Target)
+func (x restorer) read(ctx context.Context, b backupapi.Backup, work func(restic.Repository) error) error {
+	t, err := x.repositories.findTarget(ctx, b.Target)
 	if err != nil {
 		return err
 	}
-	return x.use(ctx, t, work)
+	return x.repositories.use(ctx, t, work)
 }
 
 // files lists a directory or a file of the backup that a restore would choose.
-func (x *session) files(ctx context.Context, request backupapi.FilesRequest) (files []backupapi.File, err error) {
+func (x restorer) files(ctx context.Context, request backupapi.FilesRequest) (files []backupapi.File, err error) {
 	found, err := x.candidates(ctx, request.Query)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (x *session) files(ctx context.Context, request backupapi.FilesRequest) (fi
 }
 
 // adviseOnPath adds the newest older backup that has a path to the error of one that lacks it.
-func (x *session) adviseOnPath(ctx context.Context, missing error, b backupapi.Backup, name string, all []backupapi.Backup) error {
+func (x restorer) adviseOnPath(ctx context.Context, missing error, b backupapi.Backup, name string, all []backupapi.Backup) error {
 	var unread error
 	for _, older := range slices.Backward(all) {
 		if older.ID == b.ID || older.Time.After(b.Time) || older.Volume.Name != b.Volume.Name || older.Volume.Type != b.Volume.Type {
@@ -93,8 +93,8 @@ func (x *session) adviseOnPath(ctx context.Context, missing error, b backupapi.B
 const maxFound = 10000
 
 // find searches all matching backups, newest first. If one cannot be read, it returns the results of the others with the error.
-func (x *session) find(ctx context.Context, request backupapi.FilesRequest) ([]backupapi.File, error) {
-	all, err := x.list(ctx, request.Query)
+func (x restorer) find(ctx context.Context, request backupapi.FilesRequest) ([]backupapi.File, error) {
+	all, err := x.repositories.list(ctx, request.Query)
 	if len(all) == 0 {
 		return nil, errors.Join(err, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list")))
 	}

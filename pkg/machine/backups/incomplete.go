@@ -31,7 +31,7 @@ func (s *Service) CheckRestored(ctx context.Context, volume backupapi.Marked) er
 
 // undoRestore removes the volume and the state of a restore that has ended. The caller holds the volume's lease, and loses it with the
 // state, because they are in one object.
-func (x *session) undoRestore(ctx context.Context, volumeType, name string) error {
+func (x temporaries) undoRestore(ctx context.Context, volumeType, name string) error {
 	if err := x.removeIncomplete(ctx, volumeType, name); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (x *session) undoRestore(ctx context.Context, volumeType, name string) erro
 }
 
 // removeIncomplete removes the volume of a restore that has ended. The caller holds the volume's lease.
-func (x *session) removeIncomplete(ctx context.Context, volumeType, name string) error {
+func (x temporaries) removeIncomplete(ctx context.Context, volumeType, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	v, err := load[volumeState](ctx, x.store, volumeKey(volumeType, name))

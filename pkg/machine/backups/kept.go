@@ -48,7 +48,7 @@ func (t target) snapshotName(r *volumeapi.Record) string {
 
 // whyNoIndex returns "" unless a machine is known to be too old for backups with an index. The versions that do not read optionsFormat
 // restore all of a backup's paths, and fail because of the index.
-func (x *session) whyNoIndex(ctx context.Context) string {
+func (x temporaries) whyNoIndex(ctx context.Context) string {
 	if x.RequireFormat != nil && errors.Is(x.RequireFormat(ctx, optionsFormat), fault.Precondition) {
 		return "no snapshot is kept while a machine runs an older Holdfast"
 	}
@@ -56,7 +56,7 @@ func (x *session) whyNoIndex(ctx context.Context) string {
 }
 
 // changesSince compares the kept snapshot with a new one.
-func (x *session) changesSince(kept keptSnapshot, r *volumeapi.Record, snapshot string, progress func(backup.Progress)) changes.Source {
+func (x temporaries) changesSince(kept keptSnapshot, r *volumeapi.Record, snapshot string, progress func(backup.Progress)) changes.Source {
 	return func(ctx context.Context) (changes.Set, error) {
 		switch {
 		case kept.ID == "":
@@ -134,7 +134,7 @@ func (v volumeState) keepsSnapshots() bool {
 }
 
 // releaseKept deletes those of a volume's kept snapshots that are useless or in the way. r is nil if the volume was deleted.
-func (x *session) releaseKept(ctx context.Context, all view, v volumeState, r *volumeapi.Record) (err error) {
+func (x temporaries) releaseKept(ctx context.Context, all view, v volumeState, r *volumeapi.Record) (err error) {
 	if !v.keepsSnapshots() {
 		return nil
 	}
@@ -164,7 +164,7 @@ func (x *session) releaseKept(ctx context.Context, all view, v volumeState, r *v
 }
 
 // deletePrevious deletes the kept snapshot that a new backup replaces. freeSnapshots would do that only after the target's last volume.
-func (x *session) deletePrevious(ctx context.Context, previous keptSnapshot, v volumeState) error {
+func (x temporaries) deletePrevious(ctx context.Context, previous keptSnapshot, v volumeState) error {
 	if previous.ID == "" {
 		return nil
 	}

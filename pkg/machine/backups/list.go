@@ -18,7 +18,7 @@ import (
 )
 
 // list returns the matching backups, oldest first. If a target cannot be read or is damaged, it returns the readable ones with the error.
-func (x *session) list(ctx context.Context, q backupapi.Query) ([]backupapi.Backup, error) {
+func (x repositories) list(ctx context.Context, q backupapi.Query) ([]backupapi.Backup, error) {
 	found, err := x.listReadable(ctx, q)
 	return found.backups, errors.Join(err, found.damage)
 }
@@ -30,7 +30,7 @@ type listing struct {
 }
 
 // listReadable returns an error for the targets that cannot be listed at all.
-func (x *session) listReadable(ctx context.Context, q backupapi.Query) (list listing, err error) {
+func (x repositories) listReadable(ctx context.Context, q backupapi.Query) (list listing, err error) {
 	targets, err := x.targets(ctx)
 	if err == nil && (q.Target != "" || len(targets) == 0) {
 		var t target
@@ -59,7 +59,7 @@ func (x *session) listReadable(ctx context.Context, q backupapi.Query) (list lis
 }
 
 // backupsOn also reports damage if the target lacks a backup that the status reports as good.
-func (x *session) backupsOn(ctx context.Context, t target) (found []backup.Backup, err error) {
+func (x repositories) backupsOn(ctx context.Context, t target) (found []backup.Backup, err error) {
 	err = x.use(ctx, t, func(repo restic.Repository) (err error) {
 		for range 2 { // another command may delete the backup between the two reads
 			var state view
@@ -79,7 +79,7 @@ func (x *session) backupsOn(ctx context.Context, t target) (found []backup.Backu
 }
 
 // deleteBackup deletes one backup, and frees its space.
-func (x *session) deleteBackup(ctx context.Context, q backupapi.Query) (none jsonrpc.None, err error) {
+func (x repositories) deleteBackup(ctx context.Context, q backupapi.Query) (none jsonrpc.None, err error) {
 	t, err := x.findTarget(ctx, q.Target)
 	if err != nil {
 		return none, err
@@ -103,7 +103,7 @@ func (x *session) deleteBackup(ctx context.Context, q backupapi.Query) (none jso
 	})
 }
 
-func (x *session) deleteFrom(ctx context.Context, t target, repo restic.Repository, id string) error {
+func (x repositories) deleteFrom(ctx context.Context, t target, repo restic.Repository, id string) error {
 	all, err := backup.List(ctx, repo)
 	i := slices.IndexFunc(all, func(b backup.Backup) bool { return id != "" && b.HasID(id) })
 	if i < 0 {
@@ -126,7 +126,7 @@ func (x *session) deleteFrom(ctx context.Context, t target, repo restic.Reposito
 }
 
 // forgetBackup makes the status stop reporting a backup that is about to be deleted. Call undo if the backup is known to remain.
-func (x *session) forgetBackup(ctx context.Context, t target, doomed backup.Backup, others []backup.Backup) (undo func() error, err error) {
+func (x repositories) forgetBackup(ctx context.Context, t target, doomed backup.Backup, others []backup.Backup) (undo func() error, err error) {
 	v, err := load[volumeState](ctx, x.store, volumeKey(doomed.Volume.Type, doomed.Volume.Name))
 	before := v.History[t.Name]
 	set := func(next history) error {

@@ -30,7 +30,7 @@ func openWithEitherPassword(ctx context.Context, repo *restic.Repository) (strin
 
 // ensurePlainKey lets the plain password open a repository whose password has a byte order mark. It only logs a failure, because the
 // repository may be read-only, and the next use tries again.
-func (s *Service) ensurePlainKey(ctx context.Context, name string, repo restic.Repository) {
+func (s *machine) ensurePlainKey(ctx context.Context, name string, repo restic.Repository) {
 	ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
 	defer cancel()
 	if err := repo.EnsurePlainKey(ctx); err != nil {

@@ -22,7 +22,7 @@ import (
 // Schedules returns the rules of a volume.
 func (s *Service) Schedules(ctx context.Context, volume csiclient.Volume) (rules mirrorapi.Schedules, err error) {
 	err = s.withSession(ctx, func(ctx context.Context, x *session) error {
-		_, v, err := x.stateOf(ctx, volume)
+		_, v, err := x.scheduler.stateOf(ctx, volume)
 		rules = mirrorapi.Schedules{
 			Snapshots: v.Snapshots, Backups: cmp.Or(v.Backups, v.Targetless), Options: v.Options,
 			HasCommands: v.Commands.Machine != "" || v.CommandsLost,
@@ -32,7 +32,7 @@ func (s *Service) Schedules(ctx context.Context, volume csiclient.Volume) (rules
 	return rules, err
 }
 
-func (x *session) stateOf(ctx context.Context, volume csiclient.Volume) (r *volumeapi.Record, v volumeState, err error) {
+func (x scheduler) stateOf(ctx context.Context, volume csiclient.Volume) (r *volumeapi.Record, v volumeState, err error) {
 	if r, err = x.findVolume(ctx, volume.Name, backup.TypeOf(volume.Driver)); err != nil {
 		return nil, v, err
 	}
@@ -45,20 +45,20 @@ func (s *Service) AdoptSchedules(
 	ctx context.Context, volume csiclient.Volume, rules mirrorapi.Schedules, targetName string, dryRun bool,
 ) (e mirrorapi.Effects, err error) {
 	err = s.withSession(ctx, func(ctx context.Context, x *session) error {
-		r, v, err := x.stateOf(ctx, volume)
+		r, v, err := x.scheduler.stateOf(ctx, volume)
 		if err == nil && targetName != "" {
-			_, err = x.findTarget(ctx, targetName)
+			_, err = x.repositories.findTarget(ctx, targetName)
 		}
 		if err != nil {
 			return err
 		}
-		if e = x.adopt(ctx, &v, rules, targetName); dryRun || len(e.Changes) == 0 {
+		if e = x.scheduler.adopt(ctx, &v, rules, targetName); dryRun || len(e.Changes) == 0 {
 			return nil
 		}
 		defer x.wake.Wake()
 		return x.updateVolume(ctx, v.Type, v.Name, func(v *volumeState) error {
 			err := v.claim(r)
-			x.adopt(ctx, v, rules, targetName)
+			x.scheduler.adopt(ctx, v, rules, targetName)
 			return err
 		})
 	})
@@ -66,7 +66,7 @@ func (s *Service) AdoptSchedules(
 }
 
 // adopt shortens no rule, and keeps the target and the options of a volume that has backups here.
-func (x *session) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Schedules, targetName string) (e mirrorapi.Effects) {
+func (x scheduler) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Schedules, targetName string) (e mirrorapi.Effects) {
 	snapshots, backups, options := v.Snapshots.Union(rules.Snapshots), v.Backups.Union(v.Targetless).Union(rules.Backups), v.Options
 	if v.Backups.IsZero() && !v.hasOptions() {
 		options = rules.Options
@@ -124,7 +124,7 @@ func checkRules(snapshots, backups retention.Rule) error {
 func isStandby(r *volumeapi.Record) bool { return r.Context[volumeid.StandbyCopy] != "" }
 
 // newestCopy returns the snapshot that the backup of a standby copy reads, because the volume itself may be half updated.
-func (x *session) newestCopy(ctx context.Context, r *volumeapi.Record) (_ csiclient.Snapshot, taken time.Time, _ error) {
+func (x *access) newestCopy(ctx context.Context, r *volumeapi.Record) (_ csiclient.Snapshot, taken time.Time, _ error) {
 	none := fault.New(fault.Precondition, "the standby copy is not complete yet: see `%s`", x.Command("mirror", "status"))
 	if r.Context[volumeid.NewestCopy] == "" {
 		return csiclient.Snapshot{}, taken, none

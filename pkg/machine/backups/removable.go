@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/disk/usb"
 )
 
@@ -25,7 +26,7 @@ func (v volumeState) isScheduledTo(t target) bool {
 }
 
 // checkRulesKeep refuses to make a target removable if a volume's present rule would then drop backups that a longer rule has left there.
-func (x *session) checkRulesKeep(ctx context.Context, name string, found []backup.Backup) error {
+func (x repositories) checkRulesKeep(ctx context.Context, name string, found []backup.Backup) error {
 	all, err := x.view(ctx)
 	for _, v := range all.volumes {
 		var former retention.Rule
@@ -48,7 +49,7 @@ func (t target) isLate(rule retention.Rule, last, now time.Time) bool {
 }
 
 // isConnected reports whether a removable target's directory has its repository. Another disk may be mounted there; it is opened only once.
-func (x *session) isConnected(ctx context.Context, t target) bool {
+func (x repositories) isConnected(ctx context.Context, t target) bool {
 	release, err := x.usb.Hold(ctx, t.Location)
 	if err != nil {
 		return !errors.Is(err, usb.ErrNotConnected) // the work reports any other error
@@ -77,10 +78,8 @@ func (s *Service) USBDisks(ctx context.Context) ([]usb.Disk, error) { return s.u
 func (s *Service) unmountIdleDisks(ctx context.Context) {
 	for {
 		s.unmountDisks(usb.IdleTime)
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, usb.IdleTime/3) {
 			return
-		case <-time.After(usb.IdleTime / 3):
 		}
 	}
 }

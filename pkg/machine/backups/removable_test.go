@@ -27,11 +27,11 @@ func TestRemovableTargetsAreBackedUpWhenTheyAppear(t *testing.T) {
 	err := s.withSession(t.Context(), func(ctx context.Context, x *session) error {
 		_, err := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.CephFS})
 		for _, name := range []string{"a", "b"} {
-			_, added := x.addTarget(ctx, backupapi.AddRequest{Name: name, Location: point, Removable: true})
-			_, saved := x.runByHand(ctx, backupapi.RunRequest{Volume: "data", Target: name})
+			_, added := x.repositories.addTarget(ctx, backupapi.AddRequest{Name: name, Location: point, Removable: true})
+			_, saved := x.saver.runByHand(ctx, backupapi.RunRequest{Volume: "data", Target: name})
 			err = errors.Join(err, added, saved, os.Rename(point, filepath.Join(dir, name)))
 		}
-		_, set := x.protect(ctx, backupapi.ProtectRequest{Volume: "data", Backups: &retention.Rule{Daily: 1}, Target: "a"})
+		_, set := x.scheduler.protect(ctx, backupapi.ProtectRequest{Volume: "data", Backups: &retention.Rule{Daily: 1}, Target: "a"})
 		after := func(days int, connected string, want ...string) {
 			t.Helper()
 			now = now.AddDate(0, 0, days)
@@ -46,12 +46,12 @@ func TestRemovableTargetsAreBackedUpWhenTheyAppear(t *testing.T) {
 				t.Errorf("on %v with disk %q: %q", now, connected, got)
 			}
 			if connected != "" { // the first backup stays, because it was started by hand
-				if list, err := x.list(ctx, backupapi.Query{Target: connected}); err != nil || len(list) != 2 || !list[1].Time.Equal(now) {
+				if list, err := x.repositories.list(ctx, backupapi.Query{Target: connected}); err != nil || len(list) != 2 || !list[1].Time.Equal(now) {
 					t.Errorf("on %v, disk %s has %+v: %v", now, connected, list, err)
 				}
 			}
 		}
-		if _, absent := x.runByHand(ctx, backupapi.RunRequest{Volume: "data"}); !errors.Is(absent, fault.Unavailable) {
+		if _, absent := x.saver.runByHand(ctx, backupapi.RunRequest{Volume: "data"}); !errors.Is(absent, fault.Unavailable) {
 			t.Errorf("a backup without the disk: %v", absent)
 		}
 		after(3, "")
@@ -61,10 +61,10 @@ func TestRemovableTargetsAreBackedUpWhenTheyAppear(t *testing.T) {
 		after(10, "", string(codes.BackupLate))
 		after(1, "b")
 		old := backup.Backup{Scheduled: true, Volume: backup.Volume{Name: "data", Type: "cephfs", Backups: retention.Rule{Monthly: 12}}}
-		if refused := x.checkRulesKeep(ctx, "c", []backup.Backup{old}); !errors.Is(refused, fault.Precondition) {
+		if refused := x.repositories.checkRulesKeep(ctx, "c", []backup.Backup{old}); !errors.Is(refused, fault.Precondition) {
 			t.Errorf("a disk with a year of backups: %v", refused)
 		}
-		return errors.Join(err, set, x.checkRulesKeep(ctx, "c", nil))
+		return errors.Join(err, set, x.repositories.checkRulesKeep(ctx, "c", nil))
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -28,7 +28,7 @@ import (
 
 // restore restores what can be read. If a target is damaged, it also fails, unless the request names the backup: the unreadable ones may be
 // newer, or of further volumes.
-func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest) (results []backupapi.Restored, err error) {
+func (x restorer) restore(ctx context.Context, request backupapi.RestoreRequest) (results []backupapi.Restored, err error) {
 	request.Path, request.Into = cmp.Or(string(request.PathBytes), request.Path), cmp.Or(string(request.IntoBytes), request.Into)
 	found, err := x.candidates(ctx, request.Query)
 	if err != nil {
@@ -52,18 +52,18 @@ func (x *session) restore(ctx context.Context, request backupapi.RestoreRequest)
 	return results, err
 }
 
-func (x *session) restoreOne(
+func (x restorer) restoreOne(
 	ctx context.Context, b backupapi.Backup, request backupapi.RestoreRequest, others []backupapi.Backup,
 ) (result backupapi.Restored, err error) {
 	result.From = b
-	t, err := x.findTarget(ctx, b.Target)
+	t, err := x.repositories.findTarget(ctx, b.Target)
 	if err == nil && (request.Path != "" || request.SkipExisting) { // otherwise the choice matters only if the volume does not exist
 		err = x.checkChoice(b, others, request.Selector)
 	}
 	if err != nil {
 		return result, err
 	}
-	err = x.use(ctx, t, func(repo restic.Repository) error {
+	err = x.repositories.use(ctx, t, func(repo restic.Repository) error {
 		version, err := repo.Version(ctx)
 		if err != nil {
 			return err
@@ -97,7 +97,7 @@ func restorePath(ctx context.Context, repo restic.Repository, b backup.Backup, r
 }
 
 // restoreWhole restores the backup result.From as a new volume.
-func (x *session) restoreWhole(
+func (x restorer) restoreWhole(
 	ctx context.Context, repo restic.Repository, version restic.Version, request backupapi.RestoreRequest, others []backupapi.Backup,
 	result *backupapi.Restored,
 ) error {
@@ -142,7 +142,7 @@ func (x *session) restoreWhole(
 	}
 	waiting := sync.OnceFunc(func() { x.say("%s: waiting for other work on this volume", volume.Name) })
 	return x.hold(ctx, volumeKey(b.Volume.Type, volume.Name), waiting, func(held context.Context) error {
-		if err := x.removeIncomplete(held, b.Volume.Type, volume.Name); err != nil {
+		if err := x.temporaries.removeIncomplete(held, b.Volume.Type, volume.Name); err != nil {
 			return err
 		}
 		if found, err := exists(held); found || err != nil {
@@ -150,14 +150,14 @@ func (x *session) restoreWhole(
 		}
 		err := x.restoreVolume(held, repo, b, volume, rules, request.Untrusted)
 		if err != nil && (held.Err() == nil || ctx.Err() != nil) { // unless the lease is lost
-			err = errors.Join(err, x.undoRestore(context.WithoutCancel(held), b.Volume.Type, volume.Name))
+			err = errors.Join(err, x.temporaries.undoRestore(context.WithoutCancel(held), b.Volume.Type, volume.Name))
 		}
 		return err
 	})
 }
 
 // requireSpace keeps the zeros of sparse files from filling the cluster.
-func (x *session) requireSpace(ctx context.Context, r csiclient.Request, needed storage.Bytes, version restic.Version) error {
+func (x restorer) requireSpace(ctx context.Context, r csiclient.Request, needed storage.Bytes, version restic.Version) error {
 	free, err := x.csi.Available(ctx, csiclient.Volume{Driver: r.Driver, Context: r.Parameters})
 	if err == nil && free < needed {
 		return fault.New(fault.Precondition, "restic %s writes sparse files in full, which needs %s, but the cluster has %s free: install "+
@@ -202,7 +202,7 @@ func dropOptions(parameters map[string]string) (warnings []string) {
 	return warnings
 }
 
-func (x *session) restoreVolume(
+func (x restorer) restoreVolume(
 	ctx context.Context, repo restic.Repository, b backupapi.Backup, request csiclient.Request, rules volumeState, untrusted bool,
 ) error {
 	node, err := x.csi.NodeID(ctx)
@@ -228,7 +228,7 @@ func (x *session) restoreVolume(
 	case volume.Context[backupapi.RestoreMark] != mark.Token:
 		return fault.New(fault.Exists, "another command has just created volume %s", request.Name)
 	}
-	err = x.withMountPoint(ctx, func(m mountPoint) error { return x.fill(ctx, repo, b.Backup, volume, request, m, untrusted) })
+	err = x.temporaries.withMountPoint(ctx, func(m mountPoint) error { return x.fill(ctx, repo, b.Backup, volume, request, m, untrusted) })
 	if err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func (x *session) restoreVolume(
 	})
 }
 
-func (x *session) fill(
+func (x restorer) fill(
 	ctx context.Context, repo restic.Repository, b backup.Backup, volume csiclient.Volume, request csiclient.Request, m mountPoint,
 	untrusted bool,
 ) error {

@@ -13,7 +13,7 @@ import (
 
 // planRules returns the state that a restored volume starts with. It describes the schedule in the result, and warns of each part of the
 // backup's rules that does not come back.
-func (x *session) planRules(ctx context.Context, name string, others []backupapi.Backup, result *backupapi.Restored) (volumeState, error) {
+func (x restorer) planRules(ctx context.Context, name string, others []backupapi.Backup, result *backupapi.Restored) (volumeState, error) {
 	old := result.From.Volume
 	v := volumeState{Name: name, Type: old.Type}
 	warn := func(format string, args ...any) {

@@ -21,7 +21,7 @@ import (
 )
 
 // findVolume returns a volume that snapshots can be taken of.
-func (x *session) findVolume(ctx context.Context, name, volumeType string) (*volumeapi.Record, error) {
+func (x *access) findVolume(ctx context.Context, name, volumeType string) (*volumeapi.Record, error) {
 	v, err := x.csi.Find(ctx, name, backup.DriverOf(volumeType))
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (v *volumeState) setRules(snapshots, backups retention.Rule, target string,
 }
 
 // protect changes a volume's rules, and returns its state.
-func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest) ([]statusapi.Protected, error) {
+func (x scheduler) protect(ctx context.Context, request backupapi.ProtectRequest) ([]statusapi.Protected, error) {
 	r, err := x.findVolume(ctx, request.Volume, request.Type)
 	if err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (x *session) protect(ctx context.Context, request backupapi.ProtectRequest)
 	return rows, err
 }
 
-func (x *session) applyRequest(ctx context.Context, v *volumeState, request backupapi.ProtectRequest) error {
+func (x scheduler) applyRequest(ctx context.Context, v *volumeState, request backupapi.ProtectRequest) error {
 	snapshots, backups := *cmp.Or(request.Snapshots, &v.Snapshots), *cmp.Or(request.Backups, &v.Backups)
 	if request.Backups == nil && request.Target != "" {
 		backups = backups.Union(v.Targetless)
@@ -128,7 +128,7 @@ func (x *session) applyRequest(ctx context.Context, v *volumeState, request back
 	switch {
 	case err != nil:
 	case !backups.IsZero():
-		t, err = x.findTarget(ctx, cmp.Or(request.Target, v.Target))
+		t, err = x.repositories.findTarget(ctx, cmp.Or(request.Target, v.Target))
 	case request.Target != "":
 		err = fault.New(fault.Invalid, "--to needs a rule for backups, such as --backups daily=30")
 	}
@@ -145,7 +145,7 @@ func (x *session) applyRequest(ctx context.Context, v *volumeState, request back
 }
 
 // applyOptions returns the volume's commands, if this machine has them.
-func (x *session) applyOptions(
+func (x scheduler) applyOptions(
 	ctx context.Context, v *volumeState, r *volumeapi.Record, request backupapi.ProtectRequest,
 ) (commands commandPair, err error) {
 	o := &v.Options
@@ -166,7 +166,7 @@ func (x *session) applyOptions(
 		return commands, err
 	}
 	if v.Target != "" && v.Commands.Machine != "" {
-		t, err := x.findTarget(ctx, v.Target)
+		t, err := x.repositories.findTarget(ctx, v.Target)
 		if err == nil && t.Machine != "" && t.Machine != v.Commands.Machine {
 			return commands, fault.New(fault.Precondition, "the commands run on %s, but only %s can reach target %s: choose another target, or "+
 				"set the commands there", v.Commands.Machine, t.Machine, t.Name)
@@ -179,7 +179,7 @@ func (x *session) applyOptions(
 }
 
 // refuseMountPaths refuses an excluded path that starts at this machine's root, because it would exclude nothing.
-func (x *session) refuseMountPaths(ctx context.Context, r *volumeapi.Record, patterns []string) error {
+func (x scheduler) refuseMountPaths(ctx context.Context, r *volumeapi.Record, patterns []string) error {
 	volume, err := x.csi.Find(ctx, r.ID, r.Driver)
 	for _, mount := range volume.Mounts {
 		for _, pattern := range patterns {
@@ -196,7 +196,7 @@ func (x *session) refuseMountPaths(ctx context.Context, r *volumeapi.Record, pat
 	return err
 }
 
-func (x *session) requireFormatOf(ctx context.Context, v volumeState) error {
+func (x *access) requireFormatOf(ctx context.Context, v volumeState) error {
 	if !v.hasOptions() || x.RequireFormat == nil {
 		return nil
 	}

@@ -63,16 +63,16 @@ func (v view) restores() bool {
 }
 
 // tendTarget does a target's scheduled work. A machine that cannot reach the target only cleans up after the one that can.
-func (x *session) tendTarget(ctx context.Context, t target, v view) error {
-	x.reopen(ctx, t, v.states[t.Name])
+func (x saver) tendTarget(ctx context.Context, t target, v view) error {
+	x.repositories.reopen(ctx, t, v.states[t.Name])
 	orphaned := v.states[t.Name].Running != nil // if this machine gets the lease
 	due := func(s volumeState) bool { return s.backupDue(t.Name, x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
 	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.testDue(t.Name, x.Now()) || v.pruneDue(t.Name, x.Now())
-	canWork := hasWork && x.reaches(t) && (!t.Removable || x.usb.MayBeConnected(ctx, t.Location) && x.isConnected(ctx, t))
+	canWork := hasWork && x.reaches(t) && (!t.Removable || x.usb.MayBeConnected(ctx, t.Location) && x.repositories.isConnected(ctx, t))
 	if !orphaned && !canWork {
 		return nil
 	}
-	return x.holdTarget(ctx, t, nil, func(ctx context.Context) (err error) {
+	return x.repositories.holdTarget(ctx, t, nil, func(ctx context.Context) (err error) {
 		if v, err = x.view(ctx); err != nil || !x.reaches(t) || t.Removable && !canWork { // another machine may have done the work
 			return err
 		}
@@ -88,7 +88,7 @@ func (x *session) tendTarget(ctx context.Context, t target, v view) error {
 			return err
 		}
 		if v.pruneDue(t.Name, x.Now()) {
-			errs = append(errs, x.prune(ctx, t))
+			errs = append(errs, x.repositories.prune(ctx, t))
 		}
 		if v.testDue(t.Name, x.Now()) {
 			_, err := x.test(ctx, t, false, maintenanceTimeout)
@@ -102,7 +102,7 @@ func (x *session) tendTarget(ctx context.Context, t target, v view) error {
 const headStart = 10 * time.Minute
 
 // shouldRun reports whether this machine should make a backup that is due. A volume with commands is backed up only where they are.
-func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphaned bool) bool {
+func (x saver) shouldRun(ctx context.Context, t target, v volumeState, orphaned bool) bool {
 	if v.Commands.Machine != "" {
 		return v.Commands.Machine == x.Machine
 	}
@@ -120,7 +120,7 @@ func (x *session) shouldRun(ctx context.Context, t target, v volumeState, orphan
 }
 
 // holdTarget runs work under a target's lease, after cleaning up what the last holder has left.
-func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work func(context.Context) error) error {
+func (x repositories) holdTarget(ctx context.Context, t target, waiting func(), work func(context.Context) error) error {
 	host, err := restic.HostInLocks(x.hostForLocks())
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work
 			s.Running = &run{Machine: x.Machine, Host: host}
 		})
 		if err == nil {
-			err = x.removeScratch(held, t)
+			err = x.temporaries.removeScratch(held, t)
 		}
 		if err != nil {
 			err = fmt.Errorf("clean up after an earlier backup: %w", err)
@@ -146,10 +146,10 @@ func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work
 			return err
 		}
 		ending := context.WithoutCancel(held)
-		if failed := x.removeScratch(ending, t); failed != nil {
+		if failed := x.temporaries.removeScratch(ending, t); failed != nil {
 			return errors.Join(err, fmt.Errorf("remove the backup's temporary volume: %w", failed))
 		}
-		failure := x.freeSnapshots(ending, t)
+		failure := x.temporaries.freeSnapshots(ending, t)
 		return errors.Join(err, x.editTarget(ending, t.Name, func(s *targetState) {
 			s.Running, s.CleanupError, s.SnapshotError = nil, "", failure
 		}))
@@ -157,7 +157,7 @@ func (x *session) holdTarget(ctx context.Context, t target, waiting func(), work
 }
 
 // awaitTarget is holdTarget for a command, which waits for its turn.
-func (x *session) awaitTarget(ctx context.Context, t target, work func(context.Context) error) error {
+func (x repositories) awaitTarget(ctx context.Context, t target, work func(context.Context) error) error {
 	if _, err := x.repository(t); err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (x *session) awaitTarget(ctx context.Context, t target, work func(context.C
 }
 
 // prune leaves the work for the next day if another program uses the repository.
-func (x *session) prune(ctx context.Context, t target) error {
+func (x repositories) prune(ctx context.Context, t target) error {
 	var ran bool
 	err := x.useHeld(ctx, t, func(repo restic.Repository) (err error) {
 		x.say("freeing the space of deleted backups")
@@ -186,7 +186,7 @@ func (x *session) prune(ctx context.Context, t target) error {
 
 // reload returns a volume's present state, because its rule may change while it waits for hours. If the volume was deleted, the result
 // has no rules.
-func (x *session) reload(ctx context.Context, known volumeState) (volumeState, error) {
+func (x *access) reload(ctx context.Context, known volumeState) (volumeState, error) {
 	now, err := load[volumeState](ctx, x.store, known.key())
 	if err != nil || now.ID != known.ID {
 		return volumeState{Name: known.Name, Type: known.Type, ID: known.ID}, err

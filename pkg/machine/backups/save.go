@@ -22,10 +22,10 @@ import (
 )
 
 // backUp backs up a volume, and records the outcome. An interruption is not a failure, because the backup is still due.
-func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled bool) (result backup.Result, err error) {
+func (x saver) backUp(ctx context.Context, t target, v volumeState, scheduled bool) (result backup.Result, err error) {
 	var taken snapshotUse
 	var free *storage.Bytes
-	err = x.useHeld(ctx, t, func(repo restic.Repository) (err error) {
+	err = x.repositories.useHeld(ctx, t, func(repo restic.Repository) (err error) {
 		result, taken, err = x.save(ctx, t, repo, v, scheduled)
 		free = freeSpace(t.Location)
 		if errors.Is(err, restic.ErrNoSpace) {
@@ -40,7 +40,7 @@ func (x *session) backUp(ctx context.Context, t target, v volumeState, scheduled
 	}
 	ending := context.WithoutCancel(ctx)
 	if result.ID != "" {
-		if failed := x.deletePrevious(ending, taken.previous, v); failed != nil {
+		if failed := x.temporaries.deletePrevious(ending, taken.previous, v); failed != nil {
 			result.Warnings = append(result.Warnings, "the snapshot of the previous backup could not be deleted yet: "+errorText(failed))
 		}
 	}
@@ -93,7 +93,7 @@ type snapshotUse struct {
 	kept, previous keptSnapshot
 }
 
-func (x *session) save(
+func (x saver) save(
 	ctx context.Context, t target, repo restic.Repository, v volumeState, scheduled bool,
 ) (result backup.Result, taken snapshotUse, err error) {
 	r, err := x.findVolume(ctx, v.Name, v.Type)
@@ -103,7 +103,7 @@ func (x *session) save(
 	if v.ID != lineageOf(r) {
 		return result, taken, fault.New(fault.NotFound, "the volume was deleted")
 	}
-	if err := errors.Join(x.removeScratch(ctx, t), x.recordRunningVolume(ctx, t, v)); err != nil {
+	if err := errors.Join(x.temporaries.removeScratch(ctx, t), x.recordRunningVolume(ctx, t, v)); err != nil {
 		return result, taken, err
 	}
 	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository
@@ -118,8 +118,8 @@ func (x *session) save(
 		return result, taken, err
 	}
 	formatted := slices.ContainsFunc(slices.Collect(maps.Values(v.History)), func(h history) bool { return h.Formatted })
-	err = x.withMountPoint(ctx, func(m mountPoint) (err error) {
-		if taken.blank, err = x.mountScratch(ctx, t, r, snapshot, m, !formatted); err != nil {
+	err = x.temporaries.withMountPoint(ctx, func(m mountPoint) (err error) {
+		if taken.blank, err = x.temporaries.mountScratch(ctx, t, r, snapshot, m, !formatted); err != nil {
 			return err
 		}
 		request.Source = m.path()
@@ -133,13 +133,13 @@ func (x *session) save(
 			x.say("%s: %s", v.Name, p)
 		}
 		if !r.Block && !taken.blank {
-			taken.kept, taken.previous = keptSnapshot{Released: x.whyNoIndex(ctx)}, v.History[t.Name].Kept
+			taken.kept, taken.previous = keptSnapshot{Released: x.temporaries.whyNoIndex(ctx)}, v.History[t.Name].Kept
 			if isStandby(r) { // its snapshots belong to the mirror
 				taken.kept.Released = "the volume is a standby copy"
 			}
 			if taken.kept.Released == "" {
 				taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
-				request.Changes = x.changesSince(taken.previous, r, name, request.Progress)
+				request.Changes = x.temporaries.changesSince(taken.previous, r, name, request.Progress)
 			}
 		}
 		result, err = backup.Save(saving, repo, request)
@@ -153,7 +153,7 @@ func (x *session) save(
 
 // snapshotToSave sets the time of the backup. A standby copy runs no commands, because no program uses it. Its backup has the time of its
 // data, and the schedule saves that data once, so that repetitions do not expire the older backups.
-func (x *session) snapshotToSave(
+func (x saver) snapshotToSave(
 	ctx context.Context, t target, v volumeState, r *volumeapi.Record, b *backup.Backup,
 ) (snapshot csiclient.Snapshot, name string, err error) {
 	if isStandby(r) {
@@ -164,16 +164,16 @@ func (x *session) snapshotToSave(
 		}
 		return snapshot, "", err
 	}
-	err = x.betweenCommands(ctx, v, func() (err error) {
+	err = x.hooks.betweenCommands(ctx, v, func() (err error) {
 		x.say("%s: taking a snapshot", v.Name)
 		b.Time = v.local(x.Now()).Truncate(time.Second)
-		snapshot, name, err = x.takeSnapshot(ctx, t, r)
+		snapshot, name, err = x.temporaries.takeSnapshot(ctx, t, r)
 		return err
 	})
 	return snapshot, name, err
 }
 
-func (x *session) recordRunningVolume(ctx context.Context, t target, v volumeState) error {
+func (x saver) recordRunningVolume(ctx context.Context, t target, v volumeState) error {
 	return x.editTarget(ctx, t.Name, func(s *targetState) {
 		if s.Running != nil {
 			s.Running.Volume = v.key()
@@ -181,7 +181,7 @@ func (x *session) recordRunningVolume(ctx context.Context, t target, v volumeSta
 	})
 }
 
-func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
+func (s *machine) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
 	volume := backup.Volume{
 		Cluster: s.FSID, Lineage: v.ID, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block, Parameters: r.Parameters,
 		Snapshots: v.Snapshots, Backups: v.Backups, Options: v.Options, Target: backup.RuleTarget{Name: v.Target},
@@ -197,7 +197,7 @@ func (s *Service) describeVolume(r *volumeapi.Record, v volumeState, targets []t
 }
 
 // shareOf only logs a failure, because the files matter more than the settings of their share.
-func (x *session) shareOf(ctx context.Context, r *volumeapi.Record) *share.Description {
+func (x saver) shareOf(ctx context.Context, r *volumeapi.Record) *share.Description {
 	if x.DescribeShare == nil || r.Driver != storage.CephFS {
 		return nil
 	}
@@ -209,7 +209,7 @@ func (x *session) shareOf(ctx context.Context, r *volumeapi.Record) *share.Descr
 }
 
 // currentPolicy keeps all backups if the state cannot be read.
-func (x *session) currentPolicy(ctx context.Context, t target, v volumeState) backup.Policy {
+func (x saver) currentPolicy(ctx context.Context, t target, v volumeState) backup.Policy {
 	state, err := load[targetState](ctx, x.store, targetKey(t.Name))
 	policy := backup.Policy{Damaged: err != nil || state.Damaged}
 	if now, err := load[volumeState](ctx, x.store, v.key()); err == nil && now.ID == v.ID && now.isScheduledTo(t) {

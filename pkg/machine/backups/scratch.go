@@ -40,7 +40,7 @@ var scratchNames = regexp.MustCompile(`^holdfast-backup-[a-z0-9-]+-[0-9a-f]{12}$
 func IsScratchName(name string) bool { return scratchNames.MatchString(name) }
 
 // takeSnapshot takes a backup's snapshot. It first syncs a volume that is mounted here.
-func (x *session) takeSnapshot(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, string, error) {
+func (x temporaries) takeSnapshot(ctx context.Context, t target, r *volumeapi.Record) (csiclient.Snapshot, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	name := t.snapshotName(r)
@@ -50,7 +50,7 @@ func (x *session) takeSnapshot(ctx context.Context, t target, r *volumeapi.Recor
 
 // mountScratch mounts a volume's snapshot read-only. A volume that was never mounted has no file system yet. It counts as empty only if
 // mayBeBlank is set, because a volume that was wiped looks the same.
-func (x *session) mountScratch(
+func (x temporaries) mountScratch(
 	ctx context.Context, t target, r *volumeapi.Record, snapshot csiclient.Snapshot, at mountPoint, mayBeBlank bool,
 ) (blank bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout)
@@ -82,7 +82,7 @@ func temporary(request csiclient.Request) csiclient.Request {
 }
 
 // removeScratch removes a target's temporary volume and a raw volume's snapshot, wherever they were in use.
-func (x *session) removeScratch(ctx context.Context, t target) error {
+func (x temporaries) removeScratch(ctx context.Context, t target) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if err := x.removeStaleMounts(ctx); err != nil { // a mount that is stuck must not stop the backups of other targets
@@ -108,7 +108,7 @@ func (x *session) removeScratch(ctx context.Context, t target) error {
 }
 
 // deleteVolume first takes the volume away from the nodes that had it for work that has ended.
-func (x *session) deleteVolume(ctx context.Context, r *volumeapi.Record, ended func(node string) bool) error {
+func (x temporaries) deleteVolume(ctx context.Context, r *volumeapi.Record, ended func(node string) bool) error {
 	for _, n := range r.Nodes {
 		if !ended(n.ID) {
 			continue
@@ -129,7 +129,7 @@ type mountPoint struct {
 func (m mountPoint) path() string { return filepath.Join(m.dir, backup.DataDir) }
 
 // withMountPoint runs work that mounts a volume, and unmounts it afterwards, even if ctx is done.
-func (x *session) withMountPoint(ctx context.Context, work func(mountPoint) error) error {
+func (x temporaries) withMountPoint(ctx context.Context, work func(mountPoint) error) error {
 	m, err := x.newMountPoint()
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (x *session) withMountPoint(ctx context.Context, work func(mountPoint) erro
 	return errors.Join(err, x.removeMountPoint(ctx, m))
 }
 
-func (x *session) newMountPoint() (m mountPoint, err error) {
+func (x temporaries) newMountPoint() (m mountPoint, err error) {
 	x.mounting.Lock()
 	defer x.mounting.Unlock()
 	dir := x.path("mounts", rand.Text())
@@ -162,7 +162,7 @@ func lockMountPoint(dir string) (mountPoint, error) {
 	return mountPoint{dir, lock}, nil
 }
 
-func (x *session) removeMountPoint(ctx context.Context, m mountPoint) error {
+func (x temporaries) removeMountPoint(ctx context.Context, m mountPoint) error {
 	if err := x.csi.UnmountTemporary(ctx, m.dir); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (x *session) removeMountPoint(ctx context.Context, m mountPoint) error {
 }
 
 // removeStaleMounts unmounts what an earlier supervisor of this machine has left.
-func (x *session) removeStaleMounts(ctx context.Context) (err error) {
+func (x temporaries) removeStaleMounts(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	x.mounting.Lock()
@@ -196,5 +196,5 @@ func (s *Service) RemoveStaleMounts(ctx context.Context) error {
 	if entries, _ := os.ReadDir(s.path("mounts")); len(entries) == 0 {
 		return nil
 	}
-	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.closeSnapshots(ctx, 0) })
+	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.temporaries.closeSnapshots(ctx, 0) })
 }

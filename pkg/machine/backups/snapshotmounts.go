@@ -46,7 +46,7 @@ type browsed struct {
 	lastUsed time.Time
 }
 
-func (x *session) browseSnapshot(ctx context.Context, id string, work func(context.Context, Content) error) error {
+func (x temporaries) browseSnapshot(ctx context.Context, id string, work func(context.Context, Content) error) error {
 	step, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	snapshot, err := volumeops.FindSnapshot(step, x.csi, "", id)
@@ -65,7 +65,7 @@ func (x *session) browseSnapshot(ctx context.Context, id string, work func(conte
 	return err
 }
 
-func (x *session) openSnapshot(ctx context.Context, s volumeops.Snapshot) (*browsed, error) {
+func (x temporaries) openSnapshot(ctx context.Context, s volumeops.Snapshot) (*browsed, error) {
 	x.browsing.Lock()
 	defer x.browsing.Unlock()
 	b := x.browsed[s.ID]
@@ -90,7 +90,7 @@ func (x *session) openSnapshot(ctx context.Context, s volumeops.Snapshot) (*brow
 	return b, nil
 }
 
-func (x *session) mountSnapshot(ctx context.Context, s volumeops.Snapshot, b *browsed) error {
+func (x temporaries) mountSnapshot(ctx context.Context, s volumeops.Snapshot, b *browsed) error {
 	request, err := s.CloneRequest(ctx, x.csi, b.volume)
 	if err != nil {
 		return err
@@ -116,22 +116,22 @@ func (s *Service) CloseSnapshots(ctx context.Context) error {
 	if len(s.browsedVolumes()) == 0 {
 		return nil
 	}
-	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.closeSnapshots(ctx, 0) })
+	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.temporaries.closeSnapshots(ctx, 0) })
 }
 
-func (s *Service) browsedVolumes() []fs.DirEntry {
+func (s *machine) browsedVolumes() []fs.DirEntry {
 	entries, _ := os.ReadDir(s.path(browsedDir)) // the directory may not exist
 	return entries
 }
 
-func (x *session) closeSnapshots(ctx context.Context, idle time.Duration) error {
+func (x temporaries) closeSnapshots(ctx context.Context, idle time.Duration) error {
 	x.browsing.Lock()
 	defer x.browsing.Unlock()
 	return x.closeSnapshotsLocked(ctx, idle)
 }
 
 // closeSnapshotsLocked also removes the volumes that an earlier supervisor has left.
-func (x *session) closeSnapshotsLocked(ctx context.Context, idle time.Duration) error {
+func (x temporaries) closeSnapshotsLocked(ctx context.Context, idle time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	inUse := map[string]bool{}

@@ -17,19 +17,19 @@ import (
 )
 
 // tendVolumes takes and expires the scheduled snapshots, and cleans up after deleted volumes and killed work.
-func (x *session) tendVolumes(ctx context.Context, all view) error {
-	errs := []error{x.removeStaleMounts(ctx), x.cleanUpCommands(ctx)}
+func (x scheduler) tendVolumes(ctx context.Context, all view) error {
+	errs := []error{x.temporaries.removeStaleMounts(ctx), x.hooks.cleanUpCommands(ctx)}
 	for _, v := range all.volumes {
-		if err := errors.Join(x.tendVolume(ctx, all, v), x.noteLostCommands(ctx, v)); err != nil && ctx.Err() == nil {
+		if err := errors.Join(x.tendVolume(ctx, all, v), x.hooks.noteLostCommands(ctx, v)); err != nil && ctx.Err() == nil {
 			errs = append(errs, fmt.Errorf("volume %s: %w", v.Name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (x *session) tendVolume(ctx context.Context, all view, v volumeState) error {
+func (x scheduler) tendVolume(ctx context.Context, all view, v volumeState) error {
 	if v.Restoring != nil {
-		return x.hold(ctx, v.key(), nil, func(ctx context.Context) error { return x.undoRestore(ctx, v.Type, v.Name) })
+		return x.hold(ctx, v.key(), nil, func(ctx context.Context) error { return x.temporaries.undoRestore(ctx, v.Type, v.Name) })
 	}
 	r, err := x.lookUp(ctx, record.KindVolume, v.driver(), v.Name)
 	switch {
@@ -42,12 +42,12 @@ func (x *session) tendVolume(ctx context.Context, all view, v volumeState) error
 		defer x.wake.Wake() // a promoted volume may be due
 		return x.editVolume(ctx, v, func(v *volumeState) { v.Standby, v.SnapshotsSince = isStandby(r), x.Now() })
 	}
-	return errors.Join(x.releaseKept(ctx, all, v, r), x.takeSnapshots(ctx, v, r))
+	return errors.Join(x.temporaries.releaseKept(ctx, all, v, r), x.takeSnapshots(ctx, v, r))
 }
 
 // forgetVolume removes the state of a deleted volume. Its backups and its scheduled snapshots stay.
-func (x *session) forgetVolume(ctx context.Context, v volumeState) error {
-	if err := x.releaseKept(ctx, view{}, v, nil); err != nil {
+func (x scheduler) forgetVolume(ctx context.Context, v volumeState) error {
+	if err := x.temporaries.releaseKept(ctx, view{}, v, nil); err != nil {
 		return err
 	}
 	x.Log.Info("a volume was deleted, so its schedule was removed", logging.KeyName, v.Name)
@@ -59,7 +59,7 @@ func (x *session) forgetVolume(ctx context.Context, v volumeState) error {
 	})
 }
 
-func (x *session) takeSnapshots(ctx context.Context, v volumeState, r *volumeapi.Record) error {
+func (x scheduler) takeSnapshots(ctx context.Context, v volumeState, r *volumeapi.Record) error {
 	if v.Standby || !v.snapshotsNeedWork(x.Now()) {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (v volumeState) snapshotsNeedWork(now time.Time) bool {
 
 // rotateSnapshots takes the snapshot that is due. It expires older ones only after that has succeeded, and keeps the one
 // that an unfinished rollback needs.
-func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume *volumeapi.Record) (err error) {
+func (x scheduler) rotateSnapshots(ctx context.Context, v volumeState, volume *volumeapi.Record) (err error) {
 	now := x.Now()
 	save := func() error { return x.editVolume(ctx, v, func(stored *volumeState) { stored.Taken = v.Taken }) }
 	if v.Taken, err = x.existingSnapshots(ctx, v); err != nil {
@@ -141,7 +141,7 @@ func (x *session) rotateSnapshots(ctx context.Context, v volumeState, volume *vo
 }
 
 // existingSnapshots drops the entries of snapshots that were deleted or never finished, so that they do not count as kept.
-func (x *session) existingSnapshots(ctx context.Context, v volumeState) ([]scheduledSnapshot, error) {
+func (x scheduler) existingSnapshots(ctx context.Context, v volumeState) ([]scheduledSnapshot, error) {
 	ready, unfinished, err := x.lookUpSnapshots(ctx, v)
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (x *session) existingSnapshots(ctx context.Context, v volumeState) ([]sched
 }
 
 // lookUpSnapshots returns the scheduled snapshots that still exist.
-func (x *session) lookUpSnapshots(
+func (x scheduler) lookUpSnapshots(
 	ctx context.Context, v volumeState,
 ) (ready []scheduledSnapshot, unfinished []csiclient.Snapshot, err error) {
 	for _, s := range v.Taken {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
-	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
@@ -33,7 +31,6 @@ const (
 	NewestFormat = 3
 
 	leaseTTL     = 30 * time.Second
-	leaseRetry   = 200 * time.Millisecond
 	storeTimeout = 45 * time.Second // longer than the lease of a dead machine
 )
 
@@ -161,29 +158,18 @@ type index struct {
 	Volumes []string `json:"volumes"`
 }
 
-type envelope[T any] struct {
-	Format int `json:"format"`
-	Value  T   `json:"value"`
-}
-
 func encode[T any](value T) ([]byte, error) {
+	d := ceph.Document[T]{Format: format, Value: value}
 	if v, ok := any(value).(volumeState); ok && v.Snapshots.QuarterHourly > 0 {
-		return json.Marshal(envelope[T]{NewestFormat, value})
+		d.Format = NewestFormat
 	} else if ok && v.hasOptions() {
-		return json.Marshal(envelope[T]{optionsFormat, value})
+		d.Format = optionsFormat
 	}
-	return json.Marshal(envelope[T]{format, value})
+	return d.Encode()
 }
 
 func decode[T any](name string, data []byte) (T, error) {
-	var e envelope[T]
-	if err := json.Unmarshal(data, &e); err != nil { // the error could quote a password
-		return e.Value, fault.New(fault.Precondition, "the stored state of %s is damaged", name)
-	}
-	if e.Format < format || e.Format > NewestFormat {
-		return e.Value, fault.New(fault.Unsupported, "a newer Holdfast has written the state of %s: upgrade this machine", name)
-	}
-	return e.Value, nil
+	return ceph.DecodeDocument[T](name, data, NewestFormat)
 }
 
 // isDamaged reports whether an error comes from decode.
@@ -221,54 +207,37 @@ func load[T any](ctx context.Context, st store, name string) (value T, err error
 	return decode[T](name, data)
 }
 
-// tryLock takes a lease, and creates the object if necessary. It returns fault.Busy if another process has the lease.
-func (st store) tryLock(ctx context.Context, name, purpose string) (ceph.Lease, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	lease := ceph.Lease{Name: purpose, Cookie: rand.Text(), Description: st.holder, TTL: leaseTTL}
-	err := st.objects.Lock(ctx, name, lease)
-	if errors.Is(err, fault.NotFound) {
-		empty, _ := encode(struct{}{}) // cannot fail
-		err = st.objects.CreateLocked(ctx, name, empty, lease)
+// lease describes a lease on an object, which is created if necessary.
+func (st store) lease(name, purpose string, waiting func()) ceph.Hold {
+	empty, _ := encode(struct{}{}) // cannot fail
+	return ceph.Hold{
+		Objects: st.objects, Object: name, Initial: empty, Waiting: waiting, Timeout: storeTimeout,
+		Lease: ceph.Lease{Name: purpose, Cookie: rand.Text(), Description: st.holder, TTL: leaseTTL},
 	}
-	if errors.Is(err, fault.Exists) {
-		err = fault.As(fault.Busy, err)
-	}
-	return lease, err
-}
-
-func (st store) lock(ctx context.Context, name, purpose string, waiting func()) (lease ceph.Lease, err error) {
-	err = wait.Until(ctx, leaseRetry, func() (done bool, err error) {
-		if lease, err = st.tryLock(ctx, name, purpose); errors.Is(err, fault.Busy) && waiting != nil {
-			waiting()
-			return false, nil
-		}
-		return true, err
-	})
-	return lease, err
 }
 
 // hold runs work under an object's lease for long work. If waiting is nil, it does nothing while another process has the lease.
 func (st store) hold(ctx context.Context, name string, waiting func(), work func(context.Context) error) error {
-	lease, err := st.lock(ctx, name, "work", waiting)
-	if errors.Is(err, fault.Busy) {
+	lease := st.lease(name, "work", waiting)
+	switch err := lease.Take(ctx); {
+	case errors.Is(err, fault.Busy):
 		return nil
-	}
-	if err != nil {
+	case err != nil:
 		return err
 	}
-	return ceph.WithLease(ctx, st.objects, name, lease, work)
+	return lease.Run(ctx, work)
 }
 
 // errRemove makes update remove the object.
 var errRemove = errors.New("remove the object")
 
 // update changes an object under a short lease.
-func update[T any](ctx context.Context, x *session, name string, change func(*T) error) error {
+func update[T any](ctx context.Context, x *access, name string, change func(*T) error) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	lease, err := x.lock(ctx, name, "edit", func() {})
-	if err != nil {
+	hold := x.lease(name, "edit", func() {})
+	lease := hold.Lease
+	if err := hold.Take(ctx); err != nil {
 		return fmt.Errorf("lock the state of %s: %w", name, err)
 	}
 	x.changed = true
@@ -287,7 +256,7 @@ func update[T any](ctx context.Context, x *session, name string, change func(*T)
 		err = x.objects.RemoveLocked(ctx, name, lease)
 	}
 	if err != nil {
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseRetry*10)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()
 		_ = x.objects.Unlock(ending, name, lease) // otherwise the lease expires
 	}
@@ -296,7 +265,7 @@ func update[T any](ctx context.Context, x *session, name string, change func(*T)
 
 // updateVolume changes a volume's state, and creates it if necessary. The index changes under the volume's lease, and always lists it
 // before it has any content.
-func (x *session) updateVolume(ctx context.Context, volumeType, name string, change func(*volumeState) error) error {
+func (x *access) updateVolume(ctx context.Context, volumeType, name string, change func(*volumeState) error) error {
 	key := volumeKey(volumeType, name)
 	list := func(listed bool) error {
 		return update(ctx, x, indexObject, func(i *index) error {
@@ -327,7 +296,7 @@ func (x *session) updateVolume(ctx context.Context, volumeType, name string, cha
 }
 
 // editVolume changes a volume's state, unless it has been removed or belongs to another volume by now.
-func (x *session) editVolume(ctx context.Context, known volumeState, change func(*volumeState)) error {
+func (x *access) editVolume(ctx context.Context, known volumeState, change func(*volumeState)) error {
 	return x.updateVolume(ctx, known.Type, known.Name, func(v *volumeState) error {
 		if v.ID == "" && v.Restoring == nil {
 			return errRemove
@@ -339,7 +308,7 @@ func (x *session) editVolume(ctx context.Context, known volumeState, change func
 	})
 }
 
-func (x *session) editTarget(ctx context.Context, name string, change func(*targetState)) error {
+func (x *access) editTarget(ctx context.Context, name string, change func(*targetState)) error {
 	return update(ctx, x, targetKey(name), func(t *targetState) error {
 		change(t)
 		return nil

@@ -20,7 +20,7 @@ type ruleChange struct {
 	volume    backup.Volume // with the new rules
 }
 
-func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, request backupapi.ProtectRequest) (*statusapi.Surplus, error) {
+func (x scheduler) findSurplus(ctx context.Context, c ruleChange, all view, request backupapi.ProtectRequest) (*statusapi.Surplus, error) {
 	existing, _, err := x.lookUpSnapshots(ctx, c.next)
 	early := append([]statusapi.EarlyExpiry{}, c.earlySnapshots(existing, x.Now())...)
 	surplus := &statusapi.Surplus{Snapshots: c.next.surplusAmong(existing, x.Now()), Early: early}
@@ -48,13 +48,13 @@ func (x *session) findSurplus(ctx context.Context, c ruleChange, all view, reque
 	return surplus, err
 }
 
-func (x *session) peekBackups(ctx context.Context, t target) (found []backup.Backup, err error) {
+func (x scheduler) peekBackups(ctx context.Context, t target) (found []backup.Backup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if t.Removable && x.reaches(t) && !x.isConnected(ctx, t) {
+	if t.Removable && x.reaches(t) && !x.repositories.isConnected(ctx, t) {
 		return nil, fmt.Errorf("target %s is not connected, and gets the new rule when it returns", t.Name)
 	}
-	err = x.peek(ctx, t, func(repo restic.Repository) (err error) {
+	err = x.repositories.peek(ctx, t, func(repo restic.Repository) (err error) {
 		found, err = backup.List(ctx, repo)
 		return err
 	})

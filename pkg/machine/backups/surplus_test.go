@@ -22,7 +22,7 @@ import (
 func expectSurplus(ctx context.Context, t *testing.T, x *session, request backupapi.ProtectRequest, want string) {
 	t.Helper()
 	request.Volume, request.DryRun = "data", true
-	rows, err := x.protect(ctx, request)
+	rows, err := x.scheduler.protect(ctx, request)
 	if err != nil || rows[0].Surplus == nil {
 		t.Fatalf("%+v: %+v, %v", request, rows, err)
 	}
@@ -55,7 +55,7 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 	for rule, want := range map[retention.Rule]int{{Daily: 1}: 2, {Daily: 3, Weekly: 1}: 0} {
 		request := bothRules(rule).Preview()
 		request.Volume = "data"
-		rows, err := x.protect(ctx, request)
+		rows, err := x.scheduler.protect(ctx, request)
 		if err != nil {
 			return err
 		}
@@ -71,13 +71,13 @@ func checkSurplus(ctx context.Context, t *testing.T, x *session) error {
 	defer func() { x.Now = clock }()
 	x.Now = func() time.Time { return clock().AddDate(0, 0, 1) }
 	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 2}), "snapshots: 1, backups: 1")
-	_, err := x.runByHand(ctx, backupapi.RunRequest{}) // it postpones the scheduled backup by a day
+	_, err := x.saver.runByHand(ctx, backupapi.RunRequest{}) // it postpones the scheduled backup by a day
 	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 2}), "snapshots: 1, backups: 1")
 	return err
 }
 
 func checkSurplusOfBrokenTargets(ctx context.Context, t *testing.T, x *session) error {
-	usb, found := x.findTarget(ctx, "usb")
+	usb, found := x.repositories.findTarget(ctx, "usb")
 	unplugged := os.Rename(usb.Location, usb.Location+".away")
 	expectSurplus(ctx, t, x, bothRules(retention.Rule{Daily: 1}), "snapshots: 2, error")
 	plugged := os.Rename(usb.Location+".away", usb.Location)

@@ -25,7 +25,7 @@ var keptNames = regexp.MustCompile(`^holdfast-backup-[a-z0-9-]+-[0-9a-f]{12}-las
 func IsKeptName(name string) bool { return keptNames.MatchString(name) }
 
 // straySnapshots also lists the snapshot of a running backup.
-func (x *session) straySnapshots(ctx context.Context) (stray []volumeapi.Record, all view, err error) {
+func (x temporaries) straySnapshots(ctx context.Context) (stray []volumeapi.Record, all view, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	inventory, err := x.csi.Admin().Records(ctx)
@@ -48,7 +48,7 @@ func (x *session) straySnapshots(ctx context.Context) (stray []volumeapi.Record,
 }
 
 // deleteSnapshot leaves a snapshot to a later sweep while a rollback, a copy or the web page uses it.
-func (x *session) deleteSnapshot(ctx context.Context, r volumeapi.Record) error {
+func (x temporaries) deleteSnapshot(ctx context.Context, r volumeapi.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if r.Origin != nil && r.Origin.Name != "" {
@@ -65,7 +65,7 @@ func (x *session) deleteSnapshot(ctx context.Context, r volumeapi.Record) error 
 
 // freeSnapshots deletes a target's stray snapshots. The caller must have the target's lease. A failure must not stop the backups, so it is
 // returned as a text for the status.
-func (x *session) freeSnapshots(ctx context.Context, t target) (failure string) {
+func (x temporaries) freeSnapshots(ctx context.Context, t target) (failure string) {
 	stray, _, err := x.straySnapshots(ctx)
 	for _, r := range stray {
 		if !strings.HasPrefix(r.Name, t.keptPrefix()) {
@@ -82,19 +82,19 @@ func (x *session) freeSnapshots(ctx context.Context, t target) (failure string) 
 }
 
 // sweepDue is false once a cluster without targets is known to have no stray snapshot.
-func (s *Service) sweepDue(v view) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *machine) sweepDue(v view) bool {
+	s.sweeping.Lock()
+	defer s.sweeping.Unlock()
 	s.noStrays = s.noStrays && len(v.targets) == 0
 	return !s.noStrays && time.Since(s.swept) >= sweepInterval
 }
 
 // sweepSnapshots deletes the stray snapshots of all targets, also of removed ones.
-func (x *session) sweepSnapshots(ctx context.Context) error {
+func (x temporaries) sweepSnapshots(ctx context.Context) error {
 	stray, all, err := x.straySnapshots(ctx)
-	x.mu.Lock()
+	x.sweeping.Lock()
 	x.swept, x.noStrays = time.Now(), err == nil && len(stray)+len(all.targets) == 0
-	x.mu.Unlock()
+	x.sweeping.Unlock()
 	for _, t := range all.targets {
 		others := slices.DeleteFunc(slices.Clone(stray), func(r volumeapi.Record) bool { return strings.HasPrefix(r.Name, t.keptPrefix()) })
 		if state := all.states[t.Name]; state.Running == nil && (len(others) < len(stray) || state.SnapshotError != "") {

@@ -14,7 +14,7 @@ import (
 )
 
 // checkMounted refuses a directory below one of the roots if no other disk is mounted there.
-func (s *Service) checkMounted(r backupapi.AddRequest, roots []string) error {
+func (s *machine) checkMounted(r backupapi.AddRequest, roots []string) error {
 	if r.SystemDisk || !filepath.IsAbs(r.Location) || !datadir.IsUnmounted(s.DataDir, r.Location, roots) {
 		return nil
 	}
@@ -38,6 +38,6 @@ func freeSpace(location string) *storage.Bytes {
 	return new(storage.Bytes(stat.Bavail) * storage.Bytes(stat.Bsize))
 }
 
-func (s *Service) isOnSystemDisk(location string) bool {
+func (s *machine) isOnSystemDisk(location string) bool {
 	return filepath.IsAbs(location) && datadir.IsOnSystemDisk(s.DataDir, location)
 }

@@ -53,7 +53,7 @@ func (st store) targets(ctx context.Context) (list []target, err error) {
 	return list, nil
 }
 
-func (x *session) saveTarget(ctx context.Context, t target) error {
+func (x repositories) saveTarget(ctx context.Context, t target) error {
 	data, err := encode(t)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (x *session) saveTarget(ctx context.Context, t target) error {
 }
 
 // findTarget returns the target with the name. If the name is empty, it returns the only target.
-func (x *session) findTarget(ctx context.Context, name string) (target, error) {
+func (x repositories) findTarget(ctx context.Context, name string) (target, error) {
 	all, err := x.targets(ctx)
 	var names []string
 	for _, t := range all {
@@ -84,12 +84,12 @@ func (x *session) findTarget(ctx context.Context, name string) (target, error) {
 	return target{}, fault.New(fault.NotFound, "there is no backup target %q; the targets are: %s", name, strings.Join(names, ", "))
 }
 
-func (s *Service) reaches(t target) bool { return t.Machine == "" || t.Machine == s.Machine }
+func (s *machine) reaches(t target) bool { return t.Machine == "" || t.Machine == s.Machine }
 
 // lockWait is how long restic waits for another program's lock, such as that of another cluster's backup.
 const lockWait = 10 * time.Minute
 
-func (x *session) repository(t target) (restic.Repository, error) {
+func (x repositories) repository(t target) (restic.Repository, error) {
 	repo := restic.Repository{
 		Runner: x.Runner, Location: t.locationWithLogin(), Password: storage.NewSecret(t.Access.Password), Env: t.Access.Env,
 		CacheDir: x.path("cache"), LockWait: lockWait, Host: x.hostForLocks(),
@@ -119,7 +119,7 @@ func (x *session) repository(t target) (restic.Repository, error) {
 const ownCaches = "caches"
 
 // prepareCache creates a cache directory, and repairs it before its first use by this process.
-func (s *Service) prepareCache(dir string) error {
+func (s *machine) prepareCache(dir string) error {
 	repair, _ := s.repairs.LoadOrStore(dir, new(sync.Once))
 	if once, ok := repair.(*sync.Once); ok {
 		once.Do(func() {
@@ -132,7 +132,7 @@ func (s *Service) prepareCache(dir string) error {
 }
 
 // hostForLocks is unique among the clusters that share a repository, whose machines may all be called "nas".
-func (s *Service) hostForLocks() string {
+func (s *machine) hostForLocks() string {
 	return fmt.Sprintf("%.50s-%.4x", s.Machine, sha256.Sum256([]byte(s.FSID+s.Machine)))
 }
 
@@ -147,7 +147,7 @@ func repositoryID(ctx context.Context, repo restic.Repository) (string, error) {
 
 // use runs work on a target's repository. It records whether the target opens, and the damage that it meets. A directory's disk cannot be
 // unmounted meanwhile.
-func (x *session) use(ctx context.Context, t target, work func(restic.Repository) error) error {
+func (x repositories) use(ctx context.Context, t target, work func(restic.Repository) error) error {
 	var hasOpened bool
 	err := x.peek(ctx, t, func(repo restic.Repository) error {
 		hasOpened = true
@@ -161,7 +161,7 @@ func (x *session) use(ctx context.Context, t target, work func(restic.Repository
 }
 
 // peek is use for a dry run: it records nothing.
-func (x *session) peek(ctx context.Context, t target, work func(restic.Repository) error) error {
+func (x repositories) peek(ctx context.Context, t target, work func(restic.Repository) error) error {
 	repo, err := x.repository(t)
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func (x *session) peek(ctx context.Context, t target, work func(restic.Repositor
 }
 
 // useHeld is use for a target whose lease the caller holds in order to write. The repository may remove the locks of killed runs.
-func (x *session) useHeld(ctx context.Context, t target, work func(restic.Repository) error) error {
+func (x repositories) useHeld(ctx context.Context, t target, work func(restic.Repository) error) error {
 	state, err := load[targetState](ctx, x.store, targetKey(t.Name))
 	if err != nil {
 		return err
@@ -196,7 +196,7 @@ func (x *session) useHeld(ctx context.Context, t target, work func(restic.Reposi
 }
 
 // reportDamage records damage like a failed test, and adds the next step to the error. It returns other errors unchanged.
-func (x *session) reportDamage(ctx context.Context, name string, err error) error {
+func (x repositories) reportDamage(ctx context.Context, name string, err error) error {
 	if !errors.Is(err, restic.ErrDamaged) {
 		return err
 	}
@@ -208,7 +208,7 @@ func (x *session) reportDamage(ctx context.Context, name string, err error) erro
 }
 
 // checkIdentity checks that a target's location still has the repository that was added.
-func (x *session) checkIdentity(ctx context.Context, t target, repo restic.Repository) error {
+func (x repositories) checkIdentity(ctx context.Context, t target, repo restic.Repository) error {
 	id, err := repositoryID(ctx, repo)
 	switch {
 	case t.Repository == "":
@@ -250,7 +250,7 @@ func (t target) locationWithLogin() string {
 	return "rest:" + u.String()
 }
 
-func (x *session) listTargets(ctx context.Context, _ jsonrpc.None) ([]backupapi.Target, error) {
+func (x repositories) listTargets(ctx context.Context, _ jsonrpc.None) ([]backupapi.Target, error) {
 	all, err := x.view(ctx)
 	return all.publicTargets(), err
 }
@@ -265,13 +265,13 @@ func (v view) publicTargets() []backupapi.Target {
 	return list
 }
 
-func (x *session) password(ctx context.Context, name string) (backupapi.Added, error) {
+func (x repositories) password(ctx context.Context, name string) (backupapi.Added, error) {
 	t, err := x.findTarget(ctx, name)
 	return backupapi.Added{Target: t.Target, Password: t.Access.Password}, err
 }
 
 // removeTarget forgets a target and its password. It does not change the repository.
-func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Target, error) {
+func (x repositories) removeTarget(ctx context.Context, name string) (backupapi.Target, error) {
 	t, err := x.findTarget(ctx, name)
 	if err != nil {
 		return t.Target, err
@@ -287,7 +287,7 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 	}
 	return t.Target, x.hold(ctx, targetKey(t.Name), func() {}, func(ctx context.Context) error {
 		all, err := x.view(ctx) // a backup may have run meanwhile
-		if err = cmp.Or(err, x.removeScratch(ctx, t)); err != nil {
+		if err = cmp.Or(err, x.temporaries.removeScratch(ctx, t)); err != nil {
 			return err
 		}
 		for _, v := range all.volumes {
@@ -295,11 +295,11 @@ func (x *session) removeTarget(ctx context.Context, name string) (backupapi.Targ
 				return err
 			}
 		}
-		x.freeSnapshots(ctx, t)
+		x.temporaries.freeSnapshots(ctx, t)
 		if err := cmp.Or(os.RemoveAll(x.path(ownCaches, t.Name)), commands.ConfigKeyRemove(ctx, x.ceph, TargetPrefix+t.Name)); err != nil {
 			return err
 		}
-		return update(ctx, x, targetKey(t.Name), func(*targetState) error { return errRemove })
+		return update(ctx, x.access, targetKey(t.Name), func(*targetState) error { return errRemove })
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 // opens again.
 
 // noteOpening records the result of opening a target. It only logs its own failure, because a restore must also work in a full cluster.
-func (x *session) noteOpening(ctx context.Context, t target, failure error) {
+func (x repositories) noteOpening(ctx context.Context, t target, failure error) {
 	if ctx.Err() != nil || !x.reaches(t) || t.Repository == "" || failure != nil && t.Removable && !x.isConnected(ctx, t) {
 		return
 	}
@@ -40,7 +40,7 @@ func (s targetState) reopenDue(t target, now time.Time) bool {
 }
 
 // reopen ends the problem of a target that opens again.
-func (x *session) reopen(ctx context.Context, t target, state targetState) {
+func (x repositories) reopen(ctx context.Context, t target, state targetState) {
 	if state.reopenDue(t, x.Now()) && x.reaches(t) && (!t.Removable || x.usb.MayBeConnected(ctx, t.Location)) {
 		_ = x.use(ctx, t, func(restic.Repository) error { return nil }) // use records the error
 	}

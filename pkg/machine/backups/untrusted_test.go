@@ -18,8 +18,8 @@ func TestAnUntrustedBackupPassesNoOptionToAProgram(t *testing.T) {
 }
 
 func TestThePageAddsNoServerWhileAMachineRunsAnOlderVersion(t *testing.T) {
-	x := session{Service: New(Config{RequireFormat: func(context.Context, int) error { return fault.Precondition }})}
-	_, err := x.addTarget(t.Context(), backupapi.AddRequest{Name: "a", Location: "rest:https://example.org/a", Untrusted: true})
+	x := newSession(&access{machine: New(Config{RequireFormat: func(context.Context, int) error { return fault.Precondition }}).machine})
+	_, err := x.repositories.addTarget(t.Context(), backupapi.AddRequest{Name: "a", Location: "rest:https://example.org/a", Untrusted: true})
 	if !errors.Is(err, fault.Precondition) {
 		t.Error(err)
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // test reads a part of a target's data, and restores the sample files of each volume's newest backup. The caller holds the lease.
-func (x *session) test(ctx context.Context, t target, full bool, limit time.Duration) (result backupapi.Tested, err error) {
+func (x saver) test(ctx context.Context, t target, full bool, limit time.Duration) (result backupapi.Tested, err error) {
 	result.Target = t.Name
 	now := x.Now().UTC()
 	all, err := x.view(ctx)
@@ -26,7 +26,7 @@ func (x *session) test(ctx context.Context, t target, full bool, limit time.Dura
 	}
 	var outcome backup.Tested
 	var failure error
-	err = x.useHeld(ctx, t, func(repo restic.Repository) error {
+	err = x.repositories.useHeld(ctx, t, func(repo restic.Repository) error {
 		examining, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		outcome, failure = backup.Test(examining, repo, backup.TestRequest{
@@ -75,7 +75,7 @@ func (s *targetState) recordTest(err error, percent int, start, end time.Time) {
 }
 
 // chooseTested returns each volume's newest backup. It fails if the repository lacks a backup that the status reports as good.
-func (x *session) chooseTested(all []backup.Backup, t target, volumes []volumeState) ([]backup.Backup, error) {
+func (x saver) chooseTested(all []backup.Backup, t target, volumes []volumeState) ([]backup.Backup, error) {
 	chosen := backup.Selector{}.Newest(all, x.Now())
 	for _, v := range volumes {
 		last := v.History[t.Name].Last
@@ -87,28 +87,28 @@ func (x *session) chooseTested(all []backup.Backup, t target, volumes []volumeSt
 	return chosen, x.requireLast(all, t, volumes)
 }
 
-func (s *Service) requireLast(all []backup.Backup, t target, volumes []volumeState) (err error) {
+func (s *machine) requireLast(all []backup.Backup, t target, volumes []volumeState) (err error) {
 	for _, v := range volumes {
 		err = cmp.Or(err, backup.Require(all, s.identityOf(v), v.History[t.Name].Last))
 	}
 	return err
 }
 
-func (s *Service) identityOf(v volumeState) backup.Volume {
+func (s *machine) identityOf(v volumeState) backup.Volume {
 	return backup.Volume{Cluster: s.FSID, Name: v.Name, Type: v.Type}
 }
 
-func (s *Service) wrote(b backup.Backup, v volumeState) bool { return b.Volume.Same(s.identityOf(v)) }
+func (s *machine) wrote(b backup.Backup, v volumeState) bool { return b.Volume.Same(s.identityOf(v)) }
 
-func (x *session) testByHand(ctx context.Context, request backupapi.TestRequest) (result backupapi.Tested, err error) {
-	t, err := x.findTarget(ctx, request.Target)
+func (x saver) testByHand(ctx context.Context, request backupapi.TestRequest) (result backupapi.Tested, err error) {
+	t, err := x.repositories.findTarget(ctx, request.Target)
 	if err != nil {
 		return result, err
 	}
-	err = x.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
+	err = x.repositories.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
 		result, err = x.test(ctx, t, request.Full || request.EachBackup, math.MaxInt64) // the user can interrupt it
 		if request.EachBackup && errors.Is(err, restic.ErrDamaged) {
-			err = errors.Join(err, x.useHeld(ctx, t, func(repo restic.Repository) error { return x.nameUnrestorable(ctx, repo) }))
+			err = errors.Join(err, x.repositories.useHeld(ctx, t, func(repo restic.Repository) error { return x.nameUnrestorable(ctx, repo) }))
 		}
 		return err
 	})
@@ -116,7 +116,7 @@ func (x *session) testByHand(ctx context.Context, request backupapi.TestRequest)
 }
 
 // nameUnrestorable returns an error that lists the backups with damaged data.
-func (x *session) nameUnrestorable(ctx context.Context, repo restic.Repository) error {
+func (x saver) nameUnrestorable(ctx context.Context, repo restic.Repository) error {
 	damaged, err := backup.Unrestorable(ctx, repo, x.progress)
 	if len(damaged) == 0 {
 		return cmp.Or(err, errors.New("each backup that can be listed can also be restored"))

@@ -2,28 +2,20 @@ package gateway
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"net/http"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/control/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
-// ServeHTTP starts, changes or stops the gateway of a running cluster. The change continues if the client disconnects.
-func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var want supervisorapi.Gateway
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&want); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), 2*startTimeout)
+// Change starts, changes or stops the gateway of a running cluster. The change continues if the client disconnects.
+func (g *Gateway) Change(ctx context.Context, want supervisorapi.Gateway) (jsonrpc.None, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*startTimeout)
 	defer cancel()
-	if err := g.change(ctx, want); err != nil {
-		http.Error(w, err.Error(), http.StatusConflict)
-	}
+	return jsonrpc.None{}, g.change(ctx, want)
 }
 
 // change applies the user's settings. If the gateway does not start with them, the previous settings are restored.

@@ -28,7 +28,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
-	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -201,16 +200,7 @@ func (s *Copy) save(ctx context.Context, c ceph.Cluster, k key) error {
 // withLease runs a function that releases the lease on a key's copy. After an error, the lease expires.
 func withLease(ctx context.Context, c ceph.Cluster, k key, change func(ceph.Objects, ceph.Lease) error) error {
 	objects, lease := c.Objects(config.PoolRecords, namespace), ceph.Lease{Name: "edit", Cookie: rand.Text(), TTL: leaseTTL}
-	err := wait.Until(ctx, 200*time.Millisecond, func() (bool, error) {
-		err := objects.Lock(ctx, k.object(), lease)
-		if errors.Is(err, fault.NotFound) {
-			err = objects.CreateLocked(ctx, k.object(), []byte{0}, lease)
-		}
-		if errors.Is(err, fault.Busy) || errors.Is(err, fault.Exists) {
-			return false, nil
-		}
-		return true, err
-	})
+	err := ceph.Hold{Objects: objects, Object: k.object(), Lease: lease, Initial: []byte{0}, Waiting: func() {}}.Take(ctx)
 	if err == nil {
 		err = change(objects, lease)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
@@ -146,10 +147,8 @@ func (s *Service) endAbandonedPauses(ctx context.Context) {
 			cancel()
 			wake(s.wakeLease)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, idleInterval/3) {
 			return
-		case <-time.After(idleInterval / 3):
 		}
 	}
 }

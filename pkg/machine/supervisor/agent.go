@@ -66,19 +66,15 @@ func (ps *processes) startAgent(ctx context.Context) error {
 }
 
 // handleYieldAgent stops the default agent so that the user can start their own. An agent requested with `up --agent` keeps running.
-func (ps *processes) handleYieldAgent(w http.ResponseWriter, r *http.Request) {
+func (ps *processes) handleYieldAgent(r *http.Request) error {
 	ps.mu.Lock()
 	if !ps.children.Has(child.Agent) || ps.state.Agent {
 		ps.mu.Unlock()
-		http.Error(w, "cannot stop the agent: either `holdfast up` did not start it, or it was explicitly requested with "+
-			"--agent", http.StatusConflict)
-		return
+		return fault.New(fault.Precondition, "cannot stop the agent: either `holdfast up` did not start it, or it was requested with --agent")
 	}
 	ps.otherAgent = true
 	ps.mu.Unlock()
-	if err := ps.children.Release(context.WithoutCancel(r.Context()), child.Agent); err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	}
+	return ps.children.Release(context.WithoutCancel(r.Context()), child.Agent)
 }
 
 func (ps *processes) awaitAgent(ctx context.Context) error {

@@ -86,21 +86,16 @@ func (a *servers) close() {
 
 func (s *Supervisor) localHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		if err := json.NewEncoder(w).Encode(s.Status(r.Context())); err != nil {
-			s.tools.Log.Warn("could not send status", logging.KeyError, err)
-		}
-	})
+	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) { jsonrpc.Respond(w, s.Status(r.Context()), nil) })
 	mux.HandleFunc("GET /v1/up", func(w http.ResponseWriter, r *http.Request) {
 		send := sender(w)
 		_ = s.Follow(r.Context(), send) // only fails if the client disconnects
 	})
 	mux.HandleFunc("POST /v1/down", s.handleDown)
 	s.notifier.Register(mux)
-	mux.HandleFunc("POST "+supervisorapi.PathCSIFiles, s.csi.handleCSIFiles)
+	mux.HandleFunc("POST "+supervisorapi.PathCSIFiles, jsonrpc.HandleAction(s.csi.handleCSIFiles))
 	mux.HandleFunc("GET "+supervisorapi.PathKeys, s.handleKeys)
-	mux.HandleFunc("POST "+supervisorapi.PathKeys, s.handleKeysExported)
+	mux.HandleFunc("POST "+supervisorapi.PathKeys, jsonrpc.HandleAction(s.handleKeysExported))
 	machineapi.FindUnsaved.Handle(mux, s.findUnsaved)
 	machineapi.MoveMetrics.Handle(mux, s.moveMetrics)
 	if s.isClient() {
@@ -113,16 +108,13 @@ func (s *Supervisor) localHandler() http.Handler {
 	s.protection.Register(mux)
 	s.mirrors.Register(mux)
 	s.shares.Register(mux)
-	mux.HandleFunc("POST "+supervisorapi.PathYieldAgent, s.processes.handleYieldAgent)
+	mux.HandleFunc("POST "+supervisorapi.PathYieldAgent, jsonrpc.HandleAction(s.processes.handleYieldAgent))
 	mux.Handle("POST "+model.PathSettings, jsonrpc.Handle(s.ui.Change))
 	mux.Handle("POST "+model.PathAccounts, jsonrpc.Handle(s.ui.ChangeAccount))
-	mux.Handle("POST "+supervisorapi.PathGateway, s.s3)
-	mux.HandleFunc("POST "+supervisorapi.HandOverPath("{id}"), s.processes.handleHandOver)
-	mux.HandleFunc("POST "+supervisorapi.PathAdmitPools, func(w http.ResponseWriter, r *http.Request) {
-		if err := s.access.grantPoolAccess(r.Context()); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		}
-	})
+	mux.Handle("POST "+supervisorapi.PathGateway, jsonrpc.Handle(s.s3.Change))
+	mux.HandleFunc("POST "+supervisorapi.HandOverPath("{id}"), jsonrpc.HandleAction(s.processes.handleHandOver))
+	mux.HandleFunc("POST "+supervisorapi.PathAdmitPools,
+		jsonrpc.HandleAction(func(r *http.Request) error { return s.access.grantPoolAccess(r.Context()) }))
 	return mux
 }
 

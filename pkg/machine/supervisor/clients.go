@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -50,7 +51,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 			response, err = request(ctx, c, config.Client(r.PathValue("name")))
 		}
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			jsonrpc.Respond(w, nil, err)
 			return
 		}
 		encoder := json.NewEncoder(w)

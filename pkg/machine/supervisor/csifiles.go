@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/manifests"
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
@@ -85,18 +86,20 @@ func (cc *csiConfig) csiAccess() (users map[string]config.Entity, cfg []byte, er
 }
 
 // handleCSIFiles rewrites the CSI files after the passphrase has changed.
-func (cc *csiConfig) handleCSIFiles(w http.ResponseWriter, r *http.Request) {
+func (cc *csiConfig) handleCSIFiles(r *http.Request) error {
 	cc.csiRequests.Lock() // the request of a killed command must not take effect after a later request
 	defer cc.csiRequests.Unlock()
 	if !cc.life.isUp() {
-		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)
-	} else if err := cc.writeCSIFiles(r.Context()); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-	} else if cc.isMember() {
-		if err := cc.sendPassphrases(r.Context()); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		}
+		return errNotUp()
 	}
+	if err := cc.writeCSIFiles(r.Context()); err != nil || !cc.isMember() {
+		return err
+	}
+	return cc.sendPassphrases(r.Context())
+}
+
+func errNotUp() error {
+	return fault.New(fault.Unavailable, "the cluster is not up yet: `holdfast up` shows its progress")
 }
 
 type csiFile struct {

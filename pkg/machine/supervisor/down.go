@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
@@ -23,9 +23,9 @@ import (
 
 // handleDown makes Run stop everything, and streams the progress to the client. It refuses while volumes are mounted.
 func (s *Supervisor) handleDown(w http.ResponseWriter, r *http.Request) {
-	var request supervisorapi.DownRequest
-	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
-		http.Error(w, "the request is not JSON", http.StatusBadRequest)
+	request, err := jsonrpc.ReadRequest[supervisorapi.DownRequest](w, r)
+	if err != nil {
+		jsonrpc.Respond(w, nil, err)
 		return
 	}
 	send := sender(w)

@@ -13,14 +13,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 )
 
-func (ps *processes) handleHandOver(w http.ResponseWriter, r *http.Request) {
+func (ps *processes) handleHandOver(r *http.Request) error {
 	id, err := strconv.Atoi(r.PathValue("id"))
-	if err == nil {
-		err = ps.handOver(r.Context(), id)
-	}
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusConflict)
+		return fault.As(fault.Invalid, err)
 	}
+	return ps.handOver(r.Context(), id)
 }
 
 // handOver stops an OSD and hands it over to the agent. The supervisor does not start the OSD again until the next `up`, and then only if

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms/passphrase"
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/machine/settingscopy"
 )
@@ -95,7 +96,7 @@ func (k keyFile) isRecorded(dir string) bool {
 
 func (s *Supervisor) handleKeys(w http.ResponseWriter, r *http.Request) {
 	if !s.life.isUp() && !s.isClient() { // a client's keys are in its files, and it may never reach its cluster again
-		http.Error(w, "the cluster is not up yet: `holdfast up` shows its progress", http.StatusServiceUnavailable)
+		jsonrpc.Respond(w, nil, errNotUp())
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), monTimeout)
@@ -105,13 +106,13 @@ func (s *Supervisor) handleKeys(w http.ResponseWriter, r *http.Request) {
 	}
 	k, err := s.access.currentKeys(ctx)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		jsonrpc.Respond(w, nil, err)
 		return
 	}
 	_, _ = w.Write(keyexport.File(k).Encode()) // fails only if the client disconnects
 }
 
-func (s *Supervisor) handleKeysExported(w http.ResponseWriter, r *http.Request) {
+func (s *Supervisor) handleKeysExported(r *http.Request) error {
 	k, err := parseKeyFile(r.Body)
 	if err == nil {
 		err = k.recordExport(s.dir)
@@ -119,11 +120,9 @@ func (s *Supervisor) handleKeysExported(w http.ResponseWriter, r *http.Request) 
 	if err == nil && !s.isClient() {
 		err = s.access.setSaved(r.Context(), exportedKey, string(k.fingerprints()))
 	}
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-	}
 	stored, unread := storedKeys(s.dir, s.state.FSID)
 	s.exports.noteExport(err == nil && unread == nil && bytes.Equal(k.Passphrase, stored.Passphrase) && bytes.Equal(k.KMS, stored.KMS))
+	return err
 }
 
 type secretFile struct {

@@ -4,7 +4,6 @@ package supervisorapi
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,12 +14,12 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
@@ -42,37 +41,29 @@ const AdminDir = "admin"
 
 // Client talks to the supervisor of one cluster.
 type Client struct {
-	dir  string
-	http *http.Client
+	dir string
+	rpc jsonrpc.Client
+}
+
+// RPC returns a client for the calls that other packages define.
+func RPC(dir string) jsonrpc.Client {
+	return jsonrpc.Client{HTTP: jsonrpc.NewUnixClient(Socket(dir)), Peer: "the supervisor", Absent: "no supervisor is running in " + dir}
 }
 
 // NewClient returns a client of the cluster in dir.
 func NewClient(dir string) *Client {
-	return &Client{dir: dir, http: jsonrpc.NewUnixClient(Socket(dir))}
+	return &Client{dir, RPC(dir)}
 }
 
 // Status returns the cluster's status, or fault.Unavailable if no supervisor runs.
 func (c *Client) Status(ctx context.Context) (*statusapi.Status, error) {
-	response, err := c.do(ctx, http.MethodGet, "/v1/status", nil)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	var status statusapi.Status
-	if err := json.NewDecoder(response.Body).Decode(&status); err != nil {
-		return nil, fmt.Errorf("decode the supervisor's status: %w", err)
-	}
-	return &status, nil
+	return c.rpc.Call[*statusapi.Status](ctx, http.MethodGet, "/v1/status", nil)
 }
 
 // Down tells the supervisor to stop everything, and passes its progress events to the callback until the supervisor exits. If Down returns
 // nil, the last event was EventReady.
 func (c *Client) Down(ctx context.Context, request DownRequest, progress func(Event)) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return fmt.Errorf("encode request: %w", err)
-	}
-	response, err := c.do(ctx, http.MethodPost, "/v1/down", body)
+	response, err := c.rpc.Open(ctx, http.MethodPost, "/v1/down", request)
 	if err != nil {
 		return err
 	}
@@ -126,11 +117,7 @@ func HandOverPath(id string) string { return "/v1/osds/" + id + "/hand-over" }
 // HandOver makes the supervisor stop one of its OSDs and never restart it. From then on the agent runs the OSD. Other OSDs are not
 // affected. It returns fault.Unavailable if no supervisor runs.
 func (c *Client) HandOver(ctx context.Context, id int) error {
-	response, err := c.do(ctx, http.MethodPost, HandOverPath(strconv.Itoa(id)), nil)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return c.rpc.Post(ctx, HandOverPath(strconv.Itoa(id)), nil)
 }
 
 // PathYieldAgent is the path of the request to stop the supervisor's default agent.
@@ -139,11 +126,7 @@ const PathYieldAgent = "/v1/agent/yield"
 // YieldAgent asks the supervisor to stop the agent that `holdfast up` started by default. It returns once that agent has exited, so that
 // the caller can run its own agent for the directory.
 func (c *Client) YieldAgent(ctx context.Context) error {
-	response, err := c.do(ctx, http.MethodPost, PathYieldAgent, nil)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return c.rpc.Post(ctx, PathYieldAgent, nil)
 }
 
 // PathGateway is the path of the request to start, change or stop the S3 gateway.
@@ -162,15 +145,7 @@ const NoCertificate = "none"
 
 // SetGateway returns once the change has been applied.
 func (c *Client) SetGateway(ctx context.Context, g Gateway) error {
-	body, err := json.Marshal(g)
-	if err != nil {
-		return fmt.Errorf("encode request: %w", err)
-	}
-	response, err := c.do(ctx, http.MethodPost, PathGateway, body)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return c.rpc.Post(ctx, PathGateway, g)
 }
 
 // PathAdmitPools is the path of the request to grant caps for new pools.
@@ -179,11 +154,7 @@ const PathAdmitPools = "/v1/admit-pools"
 // AdmitPools makes the supervisor give the CSI users caps for the pools created by `holdfast pool create`. Without this call, the
 // supervisor would do so automatically a moment later. It returns fault.Unavailable if no supervisor runs.
 func (c *Client) AdmitPools(ctx context.Context) error {
-	response, err := c.do(ctx, http.MethodPost, PathAdmitPools, nil)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return c.rpc.Post(ctx, PathAdmitPools, nil)
 }
 
 // PathCSIFiles is the path of the request to rewrite the files of CSI clients.
@@ -191,11 +162,7 @@ const PathCSIFiles = "/v1/csi-files"
 
 // WriteCSIFiles makes the supervisor rewrite DIR/csi from DIR/keys. It returns fault.Unavailable if no supervisor runs.
 func (c *Client) WriteCSIFiles(ctx context.Context) error {
-	response, err := c.do(ctx, http.MethodPost, PathCSIFiles, nil)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return c.rpc.Post(ctx, PathCSIFiles, nil)
 }
 
 // AwaitEnd waits until the supervisor of dir has exited. It detects the exit when the lock on DIR/run/lock is released, or when the lock
@@ -209,52 +176,23 @@ func AwaitEnd(ctx context.Context, dir string) error {
 		return fmt.Errorf("open the directory's lock: %w", err)
 	}
 	defer lock.Close()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for {
+	return wait.Until(ctx, 10*time.Millisecond, func() (bool, error) {
 		err := lock.TryLock(filelock.Shared)
-		if err == nil {
-			return nil
+		if err != nil && !errors.Is(err, fault.Busy) {
+			return false, fmt.Errorf("check the directory's lock: %w", err)
 		}
-		if !errors.Is(err, fault.Busy) {
-			return fmt.Errorf("check the directory's lock: %w", err)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-ticker.C:
-		}
-	}
+		return err == nil, nil
+	})
 }
 
 // Follow passes on the progress of the current bring-up until it finishes.
 func (c *Client) Follow(ctx context.Context, progress func(Event)) error {
-	response, err := c.do(ctx, http.MethodGet, "/v1/up", nil)
+	response, err := c.rpc.Open(ctx, http.MethodGet, "/v1/up", nil)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
 	return ReadEvents(response.Body, progress)
-}
-
-func (c *Client) do(ctx context.Context, method, path string, body []byte) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, method, "http://holdfast"+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, fmt.Errorf("make request: %w", err)
-	}
-	response, err := c.http.Do(request)
-	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED),
-		errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE): // the supervisor exited meanwhile
-		return nil, fault.New(fault.Unavailable, "no supervisor is running in %s", c.dir)
-	case err != nil:
-		return nil, fmt.Errorf("call the supervisor of %s: %w", c.dir, err)
-	case response.StatusCode != http.StatusOK:
-		text, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
-		response.Body.Close()
-		return nil, fmt.Errorf("call the supervisor of %s: %s: %s", c.dir, response.Status, bytes.TrimSpace(text))
-	}
-	return response, nil
 }
 
 // ReadEvents reads one JSON event per line. It returns nil at EventReady, and an error with the event's text at EventFail. It also returns

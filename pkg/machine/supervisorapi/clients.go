@@ -2,9 +2,6 @@ package supervisorapi
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -20,41 +17,16 @@ func ClientFile(dir string) string { return filepath.Join(dir, "keys", "client.j
 
 // Clients lists the cluster's clients.
 func (c *Client) Clients(ctx context.Context) ([]statusapi.ClientInfo, error) {
-	var list []statusapi.ClientInfo
-	err := c.callJSON(ctx, http.MethodGet, PathClients, &list)
-	return list, err
+	return c.rpc.Call[[]statusapi.ClientInfo](ctx, http.MethodGet, PathClients, nil)
 }
 
 // ExportClient creates a client unless it exists, and returns the content of its file. The content includes the client's keys.
 // If keyType is not empty, keys of another type are replaced.
 func (c *Client) ExportClient(ctx context.Context, name, keyType string) ([]byte, error) {
-	response, err := c.do(ctx, http.MethodPost, PathClients+"/"+url.PathEscape(name)+"?key_type="+url.QueryEscape(keyType), nil)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil, fmt.Errorf("read the supervisor's response: %w", err)
-	}
-	return content, nil
+	return c.rpc.Fetch(ctx, http.MethodPost, PathClients+"/"+url.PathEscape(name)+"?key_type="+url.QueryEscape(keyType), nil)
 }
 
 // RevokeClient removes a client's keys and disconnects it.
 func (c *Client) RevokeClient(ctx context.Context, name string) (statusapi.ClientInfo, error) {
-	var info statusapi.ClientInfo
-	err := c.callJSON(ctx, http.MethodDelete, PathClients+"/"+url.PathEscape(name), &info)
-	return info, err
-}
-
-func (c *Client) callJSON(ctx context.Context, method, path string, into any) error {
-	response, err := c.do(ctx, method, path, nil)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
-		return fmt.Errorf("decode the supervisor's response: %w", err)
-	}
-	return nil
+	return c.rpc.Call[statusapi.ClientInfo](ctx, http.MethodDelete, PathClients+"/"+url.PathEscape(name), nil)
 }

@@ -2,9 +2,9 @@ package supervisorapi
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"net/http"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 )
 
 // Rescue contains the findings of `holdfast rescue`, and the actions that the token approves.
@@ -48,23 +48,10 @@ const PathKeys = "/v1/keys"
 
 // Keys returns the content of a key file, which is secret.
 func (c *Client) Keys(ctx context.Context) ([]byte, error) {
-	response, err := c.do(ctx, http.MethodGet, PathKeys, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	data, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil, fmt.Errorf("read the keys from the supervisor: %w", err)
-	}
-	return data, nil
+	return c.rpc.Fetch(ctx, http.MethodGet, PathKeys, nil)
 }
 
 // KeysExported tells the supervisor that the user has a file with this content.
 func (c *Client) KeysExported(ctx context.Context, content []byte) error {
-	response, err := c.do(ctx, http.MethodPost, PathKeys, content)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return c.rpc.Post(ctx, PathKeys, jsonrpc.Raw{Data: content})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
@@ -80,10 +81,8 @@ func (o Volumes) pause(ctx context.Context, name string, progress func(string)) 
 	var renewals sync.WaitGroup
 	renewals.Go(func() {
 		for {
-			select {
-			case <-renewing.Done():
+			if !wait.For(renewing, shareapi.PauseLimit/6) {
 				return
-			case <-time.After(shareapi.PauseLimit / 6):
 			}
 			// If the pause ends, the share cancels the rollback, which reports that.
 			_, _ = shareapi.Pause.Call(renewing, o.Supervisor, shareapi.PauseRequest{Name: name, IsRenewal: true})

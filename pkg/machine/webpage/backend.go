@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -110,12 +111,14 @@ func (p *Page) tasks() tasks.Machine {
 }
 
 func (p *Page) agent() model.Client {
-	return model.Client{HTTP: jsonrpc.NewUnixClient(agentapi.Socket(p.Dir)), URL: "http://agent", Peer: "the agent"}
+	return model.Client{Client: jsonrpc.Client{
+		HTTP: jsonrpc.NewUnixClient(agentapi.Socket(p.Dir)), Peer: "the agent",
+	}}
 }
 
 // nodes returns the agent's report for the web page. It returns no node if the user chose to run no agent.
 func (p *Page) nodes(ctx context.Context) ([]agentapi.Node, error) {
-	node, err := model.Call[agentapi.Node](ctx, p.agent(), agentapi.PathNode, struct{}{})
+	node, err := p.agent().Call[agentapi.Node](ctx, http.MethodPost, agentapi.PathNode, struct{}{})
 	if errors.Is(err, fault.Unavailable) && p.NoAgent {
 		return nil, nil
 	}

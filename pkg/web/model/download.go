@@ -76,7 +76,7 @@ func handleDownload(from Reader) http.HandlerFunc {
 
 // Download implements Reader.
 func (c Client) Download(ctx context.Context, q Query, start func(Attachment) io.Writer) error {
-	response, err := c.post(ctx, PathDownload, q)
+	response, err := c.Open(ctx, http.MethodPost, PathDownload, q)
 	if err != nil {
 		return err
 	}

@@ -1,14 +1,9 @@
 package model
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"net/http"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 )
@@ -61,74 +56,21 @@ func Handler(b Backend) http.Handler {
 }
 
 // Client calls a Handler or an agent. It implements Backend.
-type Client struct {
-	HTTP *http.Client
-	URL  string // without a trailing slash
-	Peer string // names the server in errors: "the supervisor"
-}
+type Client struct{ jsonrpc.Client }
 
 // Overview implements Backend.
 func (c Client) Overview(ctx context.Context) (Overview, error) {
-	return Call[Overview](ctx, c, PathOverview, struct{}{})
+	return c.Call[Overview](ctx, http.MethodPost, PathOverview, struct{}{})
 }
 
 // Act implements Backend.
 func (c Client) Act(ctx context.Context, a Action) (Result, error) {
-	return Call[Result](ctx, c, PathAct, a)
+	return c.Call[Result](ctx, http.MethodPost, PathAct, a)
 }
 
 // Read implements Reader.
 func (c Client) Read(ctx context.Context, q Query) (Details, error) {
-	return Call[Details](ctx, c, PathRead, q)
-}
-
-// Call sends one request. It returns fault.Unavailable if the server does not respond.
-func Call[Out any](ctx context.Context, c Client, path string, in any) (out Out, err error) {
-	response, err := c.post(ctx, path, in)
-	if err != nil {
-		return out, err
-	}
-	defer response.Body.Close()
-	if err := json.NewDecoder(response.Body).Decode(&out); err != nil {
-		return out, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
-	}
-	return out, nil
-}
-
-// post returns a successful response, whose body the caller must close.
-func (c Client) post(ctx context.Context, path string, in any) (*http.Response, error) {
-	body, err := json.Marshal(in)
-	if err != nil {
-		return nil, fmt.Errorf("encode request: %w", err)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, fmt.Errorf("create request: %w", err)
-	}
-	response, err := c.HTTP.Do(request)
-	if err != nil {
-		return nil, fault.New(fault.Unavailable, "%s does not respond (%w)", c.Peer, cause(err))
-	}
-	if response.StatusCode == http.StatusOK {
-		return response, nil
-	}
-	defer response.Body.Close()
-	var failure jsonrpc.Failure
-	switch {
-	case response.StatusCode == http.StatusNotFound:
-		return nil, fault.New(fault.Unsupported, "%s runs an older version of Holdfast: restart it", c.Peer)
-	case json.NewDecoder(response.Body).Decode(&failure) != nil:
-		return nil, fmt.Errorf("%s returned %s", c.Peer, response.Status)
-	}
-	return nil, failure.Err()
-}
-
-// cause returns the innermost error, because URLs and socket paths mean nothing to the user.
-func cause(err error) error {
-	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-		err = inner
-	}
-	return err
+	return c.Call[Details](ctx, http.MethodPost, PathRead, q)
 }
 
 // ClassOf returns the name of an error's class in package fault, or "".

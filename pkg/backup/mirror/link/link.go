@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // Direction says which side makes the calls on a connection. It is the application protocol of TLS.
@@ -87,10 +88,7 @@ func Accept(ctx context.Context, l net.Listener, find func(id string) (Credentia
 	for ctx.Err() == nil {
 		raw, err := l.Accept()
 		if err != nil { // the process may be out of file descriptors
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
+			wait.For(ctx, time.Second)
 			continue
 		}
 		handlers.Go(func() {

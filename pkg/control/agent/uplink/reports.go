@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
@@ -48,7 +49,7 @@ func (u *Uplink) reportLoop(ctx context.Context) error {
 			last = err.Error()
 			u.Log.Warn("cannot send the report for the web page", logging.KeyError, err)
 		}
-		if !wait(ctx, reportPause) {
+		if !wait.For(ctx, reportPause) {
 			return nil
 		}
 		select {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
@@ -129,7 +130,7 @@ func (u *Uplink) reconcileLoop(ctx context.Context) error {
 			u.Log.Info("the coordinators are responding again")
 		}
 		last = text
-		if !wait(ctx, pause) { // changes come in bursts
+		if !wait.For(ctx, pause) { // changes come in bursts
 			return nil
 		}
 		select {
@@ -140,15 +141,6 @@ func (u *Uplink) reconcileLoop(ctx context.Context) error {
 			u.listedAt = time.Time{}
 		case <-time.After(listInterval / 2):
 		}
-	}
-}
-
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 
@@ -189,7 +181,7 @@ func (u *Uplink) heartbeatLoop(ctx context.Context) error {
 				u.Log.Debug("cannot report the inventory", logging.KeyError, err)
 			}
 		}
-		if !wait(ctx, pause) {
+		if !wait.For(ctx, pause) {
 			return nil
 		}
 		select {
@@ -221,7 +213,7 @@ func (u *Uplink) listen(ctx context.Context) error {
 				u.Log.Debug("cannot watch the coordinator's plans", "address", address, logging.KeyError, err)
 			}
 		}
-		wait(ctx, pause)
+		wait.For(ctx, pause)
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
@@ -217,11 +218,9 @@ func Call[T any](
 		if unsupported != nil {
 			return none, fault.FromStatus(unsupported)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, retryInterval) {
 			return none, fault.New(fault.Unavailable, "no coordinator responds as the leader (%s): %w",
 				describe(cmp.Or(last, c.noAddressError())), ctx.Err())
-		case <-time.After(retryInterval):
 		}
 	}
 }

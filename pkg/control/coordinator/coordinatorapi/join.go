@@ -10,10 +10,10 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // JoinPath is where a client with a join token requests its certificate. The request is JSON over HTTP, on a connection that uses
@@ -70,10 +70,8 @@ func Join(ctx context.Context, token pki.Token, id pki.Identity, dir string) err
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, retryInterval) {
 			return fault.New(fault.Unavailable, "no coordinator accepted the join request of %s (%w): %w", token.For, last, ctx.Err())
-		case <-time.After(retryInterval):
 		}
 	}
 }

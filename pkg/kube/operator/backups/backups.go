@@ -23,13 +23,13 @@ import (
 
 // reconcileBackups takes the next step of the current run, or records a new run. The new run starts with the next reconcile.
 func (p *protection) reconcileBackups(ctx context.Context) error {
-	if !equality.Semantic.DeepEqual(p.Spec.Repository, p.Status.Repository.Source) {
+	if !equality.Semantic.DeepEqual(p.object.Spec.Repository, p.object.Status.Repository.Source) {
 		p.forgetRepository()
 	}
-	if current := p.Status.Run; current != nil {
-		r := run{Controller: p.Controller, BackupRun: current, owner: p.VolumeProtection, spec: p.Spec.Job}
+	if current := p.object.Status.Run; current != nil {
+		r := run{Controller: p.Controller, BackupRun: current, owner: p.object, spec: p.object.Spec.Job}
 		if !r.Finished && len(r.Claims) > 0 {
-			r.repository = *p.Spec.Repository
+			r.repository = *p.object.Spec.Repository
 			report, err := outcome(p.step(ctx, r))
 			if report != nil {
 				err = p.recordRepository(ctx, r, report)
@@ -40,27 +40,27 @@ func (p *protection) reconcileBackups(ctx context.Context) error {
 			return err
 		}
 		r.Finished, r.keepsSnapshot = true, p.isKept(r.Name)
-		p.comparisons.forget(client.ObjectKeyFromObject(p.VolumeProtection))
+		p.comparisons.forget(client.ObjectKeyFromObject(p.object))
 		if gone, err := r.cleanUp(ctx); !gone {
 			return err
 		}
 	}
-	if p.Status.Run = nextRun(p.VolumeProtection, p.now()); p.Status.Run != nil {
-		p.begin(p.Status.Run)
+	if p.object.Status.Run = nextRun(p.object, p.now()); p.object.Status.Run != nil {
+		p.begin(p.object.Status.Run)
 	}
 	return nil
 }
 
 // forgetRepository cancels the run and resets the status, because the backups in another repository do not count for the new one.
 func (p *protection) forgetRepository() {
-	p.Status.Repository = v1alpha1.BackupRepositoryStatus{Source: p.Spec.Repository.DeepCopy()}
-	for i := range p.Status.Claims {
-		c := &p.Status.Claims[i]
+	p.object.Status.Repository = v1alpha1.BackupRepositoryStatus{Source: p.object.Spec.Repository.DeepCopy()}
+	for i := range p.object.Status.Claims {
+		c := &p.object.Status.Claims[i]
 		c.LastBackup, c.LastBackupID, c.LastScheduledBackup, c.ScheduledSince, c.BackupFailure, c.LastTest = nil, "", nil, nil, nil, nil
 		c.Wiped, c.KeptSnapshot, c.KeptSnapshotReleased, c.ReadAll = false, "", "", ""
 	}
-	if p.Status.Run != nil {
-		p.Status.Run.Finished = true
+	if p.object.Status.Run != nil {
+		p.object.Status.Run.Finished = true
 	}
 }
 
@@ -76,10 +76,10 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	if err != nil {
 		return nil, err
 	}
-	request := backupjob.Request{RepositoryID: p.Status.Repository.ID}
+	request := backupjob.Request{RepositoryID: p.object.Status.Repository.ID}
 	if r.Action == backupjob.Test {
 		request.Tested = map[string]string{}
-		request.Full = p.Status.Repository.Damaged // another random part would probably miss the damage
+		request.Full = p.object.Status.Repository.Damaged // another random part would probably miss the damage
 		for _, name := range r.Claims {
 			request.Tested[name] = p.statusOf(name).LastBackupID
 		}
@@ -90,17 +90,17 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	if snapshot == nil {
 		return nil, err
 	}
-	request.KeepAll = p.Status.Repository.Damaged // the older backups may be the only intact ones
-	if !RuleOf(p.Spec.Backups).IsZero() {
-		request.Keep = RuleOf(&p.Status.Retention.Backups)
+	request.KeepAll = p.object.Status.Repository.Damaged // the older backups may be the only intact ones
+	if !RuleOf(p.object.Spec.Backups).IsZero() {
+		request.Keep = RuleOf(&p.object.Status.Retention.Backups)
 	}
 	if claim := p.claims[status.Name]; claim != nil && status.LastBackupID == "" {
 		request.MayBePlaceholder = claim.Annotations[annotationRestore] == "" && claim.Annotations[backupjob.AnnotationNewData] != "yes" &&
-			p.Annotations[backupjob.AnnotationNewData] != "yes"
+			p.object.Annotations[backupjob.AnnotationNewData] != "yes"
 	}
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
-		Cluster: backupjob.Writer(p.Namespace, string(namespace.UID), p.Name), Name: status.Name, Type: status.Type,
-		Lineage: string(status.UID), Snapshots: RuleOf(p.Spec.Snapshots), Backups: RuleOf(p.Spec.Backups), Options: optionsOf(p.Spec),
+		Cluster: backupjob.Writer(p.object.Namespace, string(namespace.UID), p.object.Name), Name: status.Name, Type: status.Type,
+		Lineage: string(status.UID), Snapshots: RuleOf(p.object.Spec.Snapshots), Backups: RuleOf(p.object.Spec.Backups), Options: optionsOf(p.object.Spec),
 	}}
 	claim, err := p.claimSnapshot(ctx, r, snapshot, &request.Backup.Volume)
 	if err != nil {
@@ -206,7 +206,7 @@ func failureAfter(before *v1alpha1.BackupFailure, message string, now time.Time)
 }
 
 func (p *protection) recordTest(r run, report *backupjob.Report) {
-	repository, now := &p.Status.Repository, metav1.NewTime(p.now())
+	repository, now := &p.object.Status.Repository, metav1.NewTime(p.now())
 	repository.Damaged = backup.StaysDamaged(repository.Damaged, report.Damaged, report.Passed && report.Full)
 	repository.TestRequest = r.Request
 	if !report.Done {
@@ -230,7 +230,7 @@ func (p *protection) recordTest(r run, report *backupjob.Report) {
 }
 
 func (p *protection) recordBackup(r run, report *backupjob.Report) {
-	claim, repository := p.statusOf(r.Claims[0]), &p.Status.Repository
+	claim, repository := p.statusOf(r.Claims[0]), &p.object.Status.Repository
 	subject := "claim " + claim.Name + ": "
 	if report.Damaged && markDamaged(repository, "a backup has found damage: "+report.Message, p.now()) {
 		p.warn(v1alpha1.ReasonBackupTestFailed, repository.TestFailure.Message)

@@ -125,7 +125,7 @@ func (p *protection) addChanges(
 		return true, nil
 	}
 	kept, volume := newSnapshot(), &corev1.PersistentVolume{}
-	err = p.Client.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: status.KeptSnapshot}, kept)
+	err = p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: status.KeptSnapshot}, kept)
 	if err != nil || kept.GetDeletionTimestamp() != nil {
 		request.NoChanges = changes.Deleted
 		return true, client.IgnoreNotFound(err)
@@ -134,7 +134,7 @@ func (p *protection) addChanges(
 		return false, fmt.Errorf("read the volume of the claim %s: %w", status.Name, err)
 	}
 	ceph, uids := p.Ceph, [2]types.UID{kept.GetUID(), snapshot.GetUID()}
-	result := p.comparisons.start(ctx, client.ObjectKeyFromObject(p.VolumeProtection), uids, func(ctx context.Context) (changes.Set, error) {
+	result := p.comparisons.start(ctx, client.ObjectKeyFromObject(p.object), uids, func(ctx context.Context) (changes.Set, error) {
 		return ceph.Compare(ctx, volume, uids[0], uids[1])
 	})
 	switch {

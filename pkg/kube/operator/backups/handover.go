@@ -22,7 +22,7 @@ func (s *restore) handOver(ctx context.Context, r run) error {
 		return err
 	}
 	var volume corev1.PersistentVolume
-	if err := s.Client.Get(ctx, client.ObjectKey{Name: s.Status.VolumeName}, &volume); client.IgnoreNotFound(err) != nil {
+	if err := s.Client.Get(ctx, client.ObjectKey{Name: s.object.Status.VolumeName}, &volume); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the restored volume: %w", err)
 	}
 	claim, err := s.newClaim(ctx)
@@ -54,7 +54,7 @@ func (s *restore) handOver(ctx context.Context, r run) error {
 
 // rebind binds a volume to the new claim, which it creates if it is nil, and gives the volume the reclaim policy of its class.
 func (s *restore) rebind(ctx context.Context, volume *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) error {
-	class, err := s.storageClass(ctx, s.Spec.Claim.StorageClassName)
+	class, err := s.storageClass(ctx, s.object.Spec.Claim.StorageClassName)
 	if err != nil {
 		return err
 	}

@@ -37,10 +37,10 @@ func longerOf(kept, wanted v1alpha1.RetentionRule, limit int) v1alpha1.Retention
 
 // holdHistory updates the rules by which snapshots and backups expire.
 func (p *protection) holdHistory() {
-	kept, none := &p.Status.Retention, &v1alpha1.RetentionRule{}
+	kept, none := &p.object.Status.Retention, &v1alpha1.RetentionRule{}
 	// Without a rule nothing expires, so the last one remains the measure for the next.
 	wanted := v1alpha1.RetentionRules{
-		Snapshots: cmp.Or(*cmp.Or(p.Spec.Snapshots, none), kept.Snapshots), Backups: cmp.Or(*cmp.Or(p.Spec.Backups, none), kept.Backups),
+		Snapshots: cmp.Or(*cmp.Or(p.object.Spec.Snapshots, none), kept.Snapshots), Backups: cmp.Or(*cmp.Or(p.object.Spec.Backups, none), kept.Backups),
 	}
 	kept.RetentionRules = v1alpha1.RetentionRules{
 		Snapshots: longerOf(kept.Snapshots, wanted.Snapshots, retention.MaxSnapshots),
@@ -49,7 +49,7 @@ func (p *protection) holdHistory() {
 	isNewEdit := kept.Until == nil || kept.Next != wanted
 	if kept.RetentionRules == wanted || !isNewEdit && !p.now().Before(kept.Until.Time) {
 		*kept = v1alpha1.RetentionStatus{RetentionRules: wanted}
-		meta.RemoveStatusCondition(&p.Status.Conditions, v1alpha1.HistoryHeld)
+		meta.RemoveStatusCondition(&p.object.Status.Conditions, v1alpha1.HistoryHeld)
 		return
 	}
 	if isNewEdit {
@@ -57,7 +57,7 @@ func (p *protection) holdHistory() {
 	}
 	message := "the new rules keep fewer snapshots or backups, and the others are deleted from " + kept.Until.UTC().Format(time.RFC3339) +
 		" on: to keep them, set the rules in status.retention again"
-	setCondition(&p.Status.Conditions, p.Generation, v1alpha1.HistoryHeld, true, v1alpha1.ReasonRuleShortened, message)
+	setCondition(&p.object.Status.Conditions, p.object.Generation, v1alpha1.HistoryHeld, true, v1alpha1.ReasonRuleShortened, message)
 	if isNewEdit {
 		p.events = append(p.events, event{corev1.EventTypeWarning, v1alpha1.ReasonRuleShortened, message})
 	}

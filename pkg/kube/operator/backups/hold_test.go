@@ -29,7 +29,7 @@ func TestShorterRuleIsHeldForAWeek(t *testing.T) {
 		{day, &rule{Daily: 1}, rule{Daily: 1}, false, false},
 	} {
 		now, object.Spec.Snapshots, object.Spec.Backups = now.Add(step.after), step.spec, step.spec
-		p := &protection{Controller: &Controller{Now: func() time.Time { return now }}, VolumeProtection: object}
+		p := &protection{Controller: &Controller{Now: func() time.Time { return now }}, object: object}
 		p.holdHistory()
 		kept, isHeld := object.Status.Retention, meta.IsStatusConditionTrue(object.Status.Conditions, v1alpha1.HistoryHeld)
 		if kept.Snapshots != step.want || kept.Backups != step.want || isHeld != step.isHeld || (len(p.events) > 0) != step.hasEvent {

@@ -30,14 +30,14 @@ func release(claim *v1alpha1.ProtectedClaim, why string) {
 }
 
 func (p *protection) isKept(snapshot string) bool {
-	return slices.ContainsFunc(p.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.KeptSnapshot == snapshot })
+	return slices.ContainsFunc(p.object.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.KeptSnapshot == snapshot })
 }
 
 // releaseSnapshots stops keeping the snapshots that are useless or in the way, and deletes all that are not kept.
 func (p *protection) releaseSnapshots(ctx context.Context) error {
-	unscheduled := RuleOf(p.Spec.Backups).IsZero()
-	for i := range p.Status.Claims {
-		claim := &p.Status.Claims[i]
+	unscheduled := RuleOf(p.object.Spec.Backups).IsZero()
+	for i := range p.object.Status.Claims {
+		claim := &p.object.Status.Claims[i]
 		if claim.KeptSnapshot == "" {
 			continue
 		}
@@ -49,7 +49,7 @@ func (p *protection) releaseSnapshots(ctx context.Context) error {
 			release(claim, changes.Deleted)
 		case unscheduled && claim.ScheduledSince != nil:
 			release(claim, changes.RuleGone)
-		case (unscheduled || p.Spec.Suspend) && p.now().Sub(timeOf(claim.LastBackup)) > changes.UnscheduledAge:
+		case (unscheduled || p.object.Spec.Suspend) && p.now().Sub(timeOf(claim.LastBackup)) > changes.UnscheduledAge:
 			release(claim, changes.TooOld)
 		case p.isPoolFull(ctx, object):
 			release(claim, changes.PoolFull)
@@ -57,14 +57,14 @@ func (p *protection) releaseSnapshots(ctx context.Context) error {
 	}
 	var list unstructured.UnstructuredList
 	list.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshotList"))
-	if err := p.Client.List(ctx, &list, client.InNamespace(p.Namespace), client.HasLabels{labelRun}); err != nil {
+	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace), client.HasLabels{labelRun}); err != nil {
 		return fmt.Errorf("list the VolumeSnapshots of backups: %w", err)
 	}
 	var errs []error
 	for _, snapshot := range list.Items {
 		name := snapshot.GetName()
-		if metav1.IsControlledBy(&snapshot, p.VolumeProtection) && snapshot.GetDeletionTimestamp() == nil && !p.isKept(name) &&
-			(p.Status.Run == nil || p.Status.Run.Name != name) {
+		if metav1.IsControlledBy(&snapshot, p.object) && snapshot.GetDeletionTimestamp() == nil && !p.isKept(name) &&
+			(p.object.Status.Run == nil || p.object.Status.Run.Name != name) {
 			errs = append(errs, p.deleteSnapshot(ctx, &snapshot))
 		}
 	}
@@ -76,7 +76,7 @@ func (p *protection) claimOf(ctx context.Context, status *v1alpha1.ProtectedClai
 	claim := p.claims[status.Name]
 	if claim == nil {
 		claim = &corev1.PersistentVolumeClaim{}
-		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: status.Name}, claim); client.IgnoreNotFound(err) != nil {
+		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: status.Name}, claim); client.IgnoreNotFound(err) != nil {
 			return nil, fmt.Errorf("read the claim %s: %w", status.Name, err)
 		}
 	}
@@ -93,7 +93,7 @@ func isOverQuota(err error) bool {
 // freeQuota deletes the kept snapshots of all VolumeProtections in the namespace, and reports whether there were any.
 func (p *protection) freeQuota(ctx context.Context) (freed bool, err error) {
 	list := untypedList("VolumeProtection")
-	if err := p.Client.List(ctx, list, client.InNamespace(p.Namespace)); err != nil {
+	if err := p.Client.List(ctx, list, client.InNamespace(p.object.Namespace)); err != nil {
 		return false, fmt.Errorf("list the VolumeProtections: %w", err)
 	}
 	for _, owner := range list.Items {
@@ -102,14 +102,14 @@ func (p *protection) freeQuota(ctx context.Context) (freed bool, err error) {
 			fields, _ := claim.(map[string]any)
 			name, _ := fields["keptSnapshot"].(string)
 			snapshot := newSnapshot()
-			if name != "" && p.Client.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: name}, snapshot) == nil &&
+			if name != "" && p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: name}, snapshot) == nil &&
 				metav1.IsControlledBy(snapshot, &owner) && snapshot.GetDeletionTimestamp() == nil {
 				freed, err = true, errors.Join(err, p.deleteSnapshot(ctx, snapshot))
 			}
 		}
 	}
-	for i := range p.Status.Claims {
-		release(&p.Status.Claims[i], changes.OverQuota)
+	for i := range p.object.Status.Claims {
+		release(&p.object.Status.Claims[i], changes.OverQuota)
 	}
 	return freed, err
 }

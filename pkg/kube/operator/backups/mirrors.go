@@ -69,14 +69,14 @@ func isStandby(c v1alpha1.ProtectedClaim) bool {
 
 // reconcileMirrors keeps a claim's last role while its mirror is unknown.
 func (p *protection) reconcileMirrors(ctx context.Context) {
-	for i := 0; p.Mirrors != nil && i < len(p.Status.Claims); i++ {
-		status := &p.Status.Claims[i]
-		state, err := p.Mirrors.Protect(ctx, p.VolumeProtection, p.claims[status.Name])
+	for i := 0; p.Mirrors != nil && i < len(p.object.Status.Claims); i++ {
+		status := &p.object.Status.Claims[i]
+		state, err := p.Mirrors.Protect(ctx, p.object, p.claims[status.Name])
 		if err != nil {
 			state = status.Mirror
 		}
-		if err != nil && p.Spec.Mirror != nil {
-			state = cmp.Or(state, &v1alpha1.ClaimMirror{Peer: p.Spec.Mirror.Peer})
+		if err != nil && p.object.Spec.Mirror != nil {
+			state = cmp.Or(state, &v1alpha1.ClaimMirror{Peer: p.object.Spec.Mirror.Peer})
 			state.Reason, state.Message = v1alpha1.ReasonMirrorUnknown, err.Error()
 		}
 		if state != nil {
@@ -123,17 +123,17 @@ func (s *restore) restoreFromMirror(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	class, err := s.storageClass(ctx, s.Spec.Claim.StorageClassName)
+	class, err := s.storageClass(ctx, s.object.Spec.Claim.StorageClassName)
 	switch {
 	case err != nil:
-	case s.Status.VolumeName == "":
+	case s.object.Status.VolumeName == "":
 		err = s.findCopy(ctx, class, claim)
-	case claim != nil && claim.Spec.VolumeName != s.Status.VolumeName:
+	case claim != nil && claim.Spec.VolumeName != s.object.Status.VolumeName:
 		s.reportClaimExists()
 	default:
 		err = s.useCopy(ctx, class, claim)
 	}
-	if errors.Is(err, fault.Invalid) && s.Status.VolumeName == "" {
+	if errors.Is(err, fault.Invalid) && s.object.Status.VolumeName == "" {
 		s.setState(v1alpha1.ReasonRestoreFailed, err.Error())
 	} else if err != nil {
 		s.setState(v1alpha1.ReasonCopyUnavailable, err.Error())
@@ -142,19 +142,19 @@ func (s *restore) restoreFromMirror(ctx context.Context) error {
 }
 
 func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {
-	if err := checkMetadata(s.Spec.Claim); err != nil {
+	if err := checkMetadata(s.object.Spec.Claim); err != nil {
 		return fault.As(fault.Invalid, err)
 	}
-	found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class)
+	found, err := s.Mirrors.Find(ctx, s.object, class)
 	if err != nil {
 		return err
 	}
-	s.Status.MirrorSource, s.Status.Backup = found.Source, &v1alpha1.FoundBackup{
+	s.object.Status.MirrorSource, s.object.Status.Backup = found.Source, &v1alpha1.FoundBackup{
 		ID: found.ID, Time: metav1.NewTime(found.Time).Rfc3339Copy(), Volume: found.Name, Bytes: int64(found.Bytes), Block: found.Block,
 		Encrypted: found.Encrypted, Claim: originalClaim(found.Claim),
 	}
-	volume := s.Mirrors.VolumeName(s.VolumeRestore)
-	switch from := s.Spec.FromMirror; {
+	volume := s.Mirrors.VolumeName(s.object)
+	switch from := s.object.Spec.FromMirror; {
 	case claim != nil && claim.DeletionTimestamp != nil:
 		return fault.New(fault.Precondition, "the claim %s is being deleted", claim.Name)
 	case found.Volume != nil && (claim == nil || !isBoundTo(found.Volume, claim)):
@@ -175,7 +175,7 @@ func (s *restore) findCopy(ctx context.Context, class *storagev1.StorageClass, c
 		s.askForConfirmation()
 		return nil
 	}
-	s.Status.VolumeName = volume
+	s.object.Status.VolumeName = volume
 	s.setState(v1alpha1.ReasonRestoring, "waiting for the copy")
 	return nil
 }
@@ -196,58 +196,60 @@ func refuseTakenVolume(v *corev1.PersistentVolume) error {
 const promotionPatience = time.Hour
 
 // confirmation is valid for one restore of one copy.
-func (s *restore) confirmation() string { return fmt.Sprintf("%.4s%.4s", s.UID, s.Status.Backup.ID) }
+func (s *restore) confirmation() string {
+	return fmt.Sprintf("%.4s%.4s", s.object.UID, s.object.Status.Backup.ID)
+}
 
 func (s *restore) mayPromote() bool {
-	return s.Spec.FromMirror.Clone || s.Annotations[v1alpha1.ConfirmPromotion] == s.confirmation() ||
-		!s.Spec.FromMirror.Force && s.now().Sub(s.CreationTimestamp.Time) < promotionPatience
+	return s.object.Spec.FromMirror.Clone || s.object.Annotations[v1alpha1.ConfirmPromotion] == s.confirmation() ||
+		!s.object.Spec.FromMirror.Force && s.now().Sub(s.object.CreationTimestamp.Time) < promotionPatience
 }
 
 func (s *restore) askForConfirmation() {
 	why := "the restore has waited for an hour, and would move the volume here as soon as the other cluster does not use it"
-	if found := s.Status.Backup; s.Spec.FromMirror.Force {
+	if found := s.object.Status.Backup; s.object.Spec.FromMirror.Force {
 		why = fmt.Sprintf("the newest complete copy is from %s (%s), and lacks all later writes", found.Time.UTC().Format(time.RFC3339),
 			plural.Ago(found.Time.Time, s.now()))
 	}
 	s.setState(v1alpha1.ReasonConfirmationRequired, fmt.Sprintf("%s. To promote it, run `kubectl %s`", why,
-		shell.Join("-n", s.Namespace, "annotate", "--overwrite", "volumerestore", s.Name, v1alpha1.ConfirmPromotion+"="+s.confirmation())))
+		shell.Join("-n", s.object.Namespace, "annotate", "--overwrite", "volumerestore", s.object.Name, v1alpha1.ConfirmPromotion+"="+s.confirmation())))
 }
 
 func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {
-	if !s.Spec.FromMirror.Clone && !s.Status.Promoted {
-		done, err := s.Mirrors.Promote(ctx, s.VolumeRestore, s.mayPromote())
+	if !s.object.Spec.FromMirror.Clone && !s.object.Status.Promoted {
+		done, err := s.Mirrors.Promote(ctx, s.object, s.mayPromote())
 		if errors.Is(err, ErrNotStarted) {
 			s.askForConfirmation()
 			return nil
 		}
-		s.Status.Promoted = done
+		s.object.Status.Promoted = done
 		if err == nil {
 			s.setState(v1alpha1.ReasonRestoring, "waiting for the promotion")
 		}
 		return err
 	}
 	if claim != nil && claim.Status.Phase == corev1.ClaimBound {
-		message := fmt.Sprintf("the claim %s has the copy of %s", claim.Name, s.Status.Backup.Volume)
-		if found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class); errors.Is(err, fault.Unavailable) {
+		message := fmt.Sprintf("the claim %s has the copy of %s", claim.Name, s.object.Status.Backup.Volume)
+		if found, err := s.Mirrors.Find(ctx, s.object, class); errors.Is(err, fault.Unavailable) {
 			return err
-		} else if found.WasNeverACopy && !s.Spec.FromMirror.Clone {
+		} else if found.WasNeverACopy && !s.object.Spec.FromMirror.Clone {
 			message = fmt.Sprintf("the volume of the claim %s was already the primary, so no data was restored", claim.Name)
 		}
 		s.setState(v1alpha1.ReasonRestored, message)
 		return nil
 	}
 	if claim == nil {
-		if !s.Spec.FromMirror.Clone { // the last transfer may have enlarged the volume
-			if found, err := s.Mirrors.Find(ctx, s.VolumeRestore, class); err == nil {
-				s.Status.Backup.Bytes, s.Status.Backup.Claim = int64(found.Bytes), originalClaim(found.Claim)
+		if !s.object.Spec.FromMirror.Clone { // the last transfer may have enlarged the volume
+			if found, err := s.Mirrors.Find(ctx, s.object, class); err == nil {
+				s.object.Status.Backup.Bytes, s.object.Status.Backup.Claim = int64(found.Bytes), originalClaim(found.Claim)
 			}
 		}
-		claim = s.claimOfCopy(class, s.Status.VolumeName)
+		claim = s.claimOfCopy(class, s.object.Status.VolumeName)
 		if err := s.Client.Create(ctx, claim); err != nil {
 			return fmt.Errorf("create the claim %s: %w", claim.Name, err)
 		}
 	}
-	_, err := s.Mirrors.Provision(ctx, s.VolumeRestore, class, claim)
+	_, err := s.Mirrors.Provision(ctx, s.object, class, claim)
 	if err == nil {
 		s.setState(v1alpha1.ReasonRestoring, "waiting for the volume of the claim "+claim.Name)
 	}
@@ -256,7 +258,7 @@ func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, cl
 
 // claimOfCopy requests the volume's size, or the original's request if Ceph has only rounded that up.
 func (s *restore) claimOfCopy(class *storagev1.StorageClass, volume string) *corev1.PersistentVolumeClaim {
-	claim, found := s.claimFor(class, volume), s.Status.Backup
+	claim, found := s.claimFor(class, volume), s.object.Status.Backup
 	size := cmp.Or(found.Claim, &v1alpha1.OriginalClaim{}).Request
 	if size == nil || size.Value() > found.Bytes || size.Value() < found.Bytes-int64(4*storage.MiB) {
 		size = resource.NewQuantity(found.Bytes, resource.BinarySI)

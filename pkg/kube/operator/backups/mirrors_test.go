@@ -32,9 +32,9 @@ func (p *busyPeer) Promote(_ context.Context, _ *v1alpha1.VolumeRestore, mayStar
 
 func TestAPromotionThatHasWaitedForAnHourNeedsAConfirmation(t *testing.T) {
 	peer, now := &busyPeer{}, time.Now()
-	s := &restore{Controller: &Controller{Mirrors: peer, Now: func() time.Time { return now }}, VolumeRestore: &v1alpha1.VolumeRestore{}}
-	s.UID, s.CreationTimestamp = "1234-5678", metav1.NewTime(now)
-	s.Spec.FromMirror, s.Status.Backup = &v1alpha1.FromMirror{}, &v1alpha1.FoundBackup{ID: "abcdef"}
+	s := &restore{Controller: &Controller{Mirrors: peer, Now: func() time.Time { return now }}, object: &v1alpha1.VolumeRestore{}}
+	s.object.UID, s.object.CreationTimestamp = "1234-5678", metav1.NewTime(now)
+	s.object.Spec.FromMirror, s.object.Status.Backup = &v1alpha1.FromMirror{}, &v1alpha1.FoundBackup{ID: "abcdef"}
 	for _, step := range []struct {
 		after    time.Duration
 		token    string
@@ -42,7 +42,7 @@ func TestAPromotionThatHasWaitedForAnHourNeedsAConfirmation(t *testing.T) {
 		asks     bool
 	}{{59 * time.Minute, "", 1, false}, {2 * time.Minute, "", 1, true}, {0, "1234ffff", 1, true}, {0, "1234abcd", 2, false}} {
 		s.setState(v1alpha1.ReasonCopyUnavailable, "in use")
-		now, s.Annotations = now.Add(step.after), map[string]string{v1alpha1.ConfirmPromotion: step.token}
+		now, s.object.Annotations = now.Add(step.after), map[string]string{v1alpha1.ConfirmPromotion: step.token}
 		err := s.useCopy(t.Context(), nil, nil)
 		if peer.attempts != step.attempts || step.asks != (s.reason() == v1alpha1.ReasonConfirmationRequired) {
 			t.Fatalf("%+v: %d attempts, %s, %v", step, peer.attempts, s.reason(), err)
@@ -63,21 +63,21 @@ func (ownVolume) Find(context.Context, *v1alpha1.VolumeRestore, *storagev1.Stora
 
 func TestARestoreTakesNeitherAnEmptyNorADyingClaimForTheCopy(t *testing.T) {
 	for want, deleted := range map[string]*metav1.Time{"own volume": nil, "being deleted": {}} {
-		s := &restore{Controller: &Controller{Mirrors: ownVolume{}, Now: time.Now}, VolumeRestore: &v1alpha1.VolumeRestore{}}
-		s.Spec.FromMirror = &v1alpha1.FromMirror{}
+		s := &restore{Controller: &Controller{Mirrors: ownVolume{}, Now: time.Now}, object: &v1alpha1.VolumeRestore{}}
+		s.object.Spec.FromMirror = &v1alpha1.FromMirror{}
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "db", DeletionTimestamp: deleted}}
 		claim.Spec.VolumeName = "pv"
-		if err := s.findCopy(t.Context(), nil, claim); !strings.Contains(fmt.Sprint(err), want) || s.Status.VolumeName != "" {
+		if err := s.findCopy(t.Context(), nil, claim); !strings.Contains(fmt.Sprint(err), want) || s.object.Status.VolumeName != "" {
 			t.Errorf("want %q: %v", want, err)
 		}
 	}
 }
 
 func TestTheTestCloneOfACopyGetsNoLabels(t *testing.T) {
-	s := &restore{VolumeRestore: &v1alpha1.VolumeRestore{}}
-	s.Status.Backup = &v1alpha1.FoundBackup{Claim: &v1alpha1.OriginalClaim{Labels: map[string]string{"backup": "yes"}}}
+	s := &restore{object: &v1alpha1.VolumeRestore{}}
+	s.object.Status.Backup = &v1alpha1.FoundBackup{Claim: &v1alpha1.OriginalClaim{Labels: map[string]string{"backup": "yes"}}}
 	for isClone, want := range map[bool]int{false: 1, true: 0} {
-		s.Spec.FromMirror = &v1alpha1.FromMirror{Clone: isClone}
+		s.object.Spec.FromMirror = &v1alpha1.FromMirror{Clone: isClone}
 		if len(s.claimLabels()) != want {
 			t.Errorf("clone: %t, labels: %v", isClone, s.claimLabels())
 		}

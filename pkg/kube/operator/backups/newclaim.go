@@ -77,12 +77,12 @@ func originalClaim(stored backup.Claim) *v1alpha1.OriginalClaim {
 // deployment tool recognises its objects, because the tool would delete it. The test clone of a standby copy gets none,
 // because a VolumeProtection that selects them would mirror it, and fill the peer's space.
 func (s *restore) claimLabels() map[string]string {
-	found := s.Status.Backup
-	if s.Spec.Claim.Labels != nil || found.Claim == nil || s.Spec.FromMirror != nil && s.Spec.FromMirror.Clone {
-		return s.Spec.Claim.Labels
+	found := s.object.Status.Backup
+	if s.object.Spec.Claim.Labels != nil || found.Claim == nil || s.object.Spec.FromMirror != nil && s.object.Spec.FromMirror.Clone {
+		return s.object.Spec.Claim.Labels
 	}
 	omitted := []string{"holdfast.io/"}
-	if found.Volume != s.Spec.Claim.Name {
+	if found.Volume != s.object.Spec.Claim.Name {
 		omitted = append(omitted, "app.kubernetes.io/instance", "app.kubernetes.io/managed-by", "applyset.kubernetes.io/", "argocd.argoproj.io/",
 			"helm.toolkit.fluxcd.io/", "kustomize.toolkit.fluxcd.io/", "kapp.k14s.io/")
 	}
@@ -95,7 +95,7 @@ func (s *restore) claimLabels() map[string]string {
 
 // claimSpec describes the new claim. By default it is like the original, so that the application's manifest applies to it.
 func (s *restore) claimSpec(driver string) corev1.PersistentVolumeClaimSpec {
-	wanted, found, mode := s.Spec.Claim, s.Status.Backup, corev1.PersistentVolumeFilesystem
+	wanted, found, mode := s.object.Spec.Claim, s.object.Status.Backup, corev1.PersistentVolumeFilesystem
 	if found.Block {
 		mode = corev1.PersistentVolumeBlock
 	}
@@ -118,10 +118,10 @@ func (s *restore) claimSpec(driver string) corev1.PersistentVolumeClaimSpec {
 
 func (s *restore) claimFor(class *storagev1.StorageClass, volume string) *corev1.PersistentVolumeClaim {
 	claim := &corev1.PersistentVolumeClaim{Spec: s.claimSpec(class.Provisioner), ObjectMeta: metav1.ObjectMeta{
-		Namespace: s.Namespace, Name: s.Spec.Claim.Name, Labels: s.claimLabels(), Annotations: map[string]string{},
+		Namespace: s.object.Namespace, Name: s.object.Spec.Claim.Name, Labels: s.claimLabels(), Annotations: map[string]string{},
 	}}
-	maps.Copy(claim.Annotations, s.Spec.Claim.Annotations)
-	claim.Annotations[annotationRestore] = s.Name
+	maps.Copy(claim.Annotations, s.object.Spec.Claim.Annotations)
+	claim.Annotations[annotationRestore] = s.object.Name
 	claim.Spec.VolumeName = volume
 	return claim
 }

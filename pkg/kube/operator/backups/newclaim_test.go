@@ -10,8 +10,8 @@ import (
 
 func TestARestoredClaimGetsItsLabelsBack(t *testing.T) {
 	type labels = map[string]string
-	s := restore{VolumeRestore: &v1alpha1.VolumeRestore{}}
-	s.Status.Backup = &v1alpha1.FoundBackup{Volume: "data", Claim: originalClaim(backup.Claim{
+	s := restore{object: &v1alpha1.VolumeRestore{}}
+	s.object.Status.Backup = &v1alpha1.FoundBackup{Volume: "data", Claim: originalClaim(backup.Claim{
 		Labels: labels{"backup": "yes", "app.kubernetes.io/instance": "shop", "holdfast.io/cluster": "ceph"},
 	})}
 	for _, c := range []struct {
@@ -22,7 +22,7 @@ func TestARestoredClaimGetsItsLabelsBack(t *testing.T) {
 		{"copy", nil, labels{"backup": "yes"}},
 		{"data", labels{"a": "b"}, labels{"a": "b"}},
 	} {
-		s.Spec.Claim = v1alpha1.RestoredClaim{Name: c.name, Labels: c.given}
+		s.object.Spec.Claim = v1alpha1.RestoredClaim{Name: c.name, Labels: c.given}
 		if got := s.claimLabels(); !maps.Equal(got, c.want) {
 			t.Errorf("%+v: got %v", c, got)
 		}

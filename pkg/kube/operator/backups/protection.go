@@ -27,8 +27,8 @@ var errNoSnapshots = errors.New("the cluster lacks the CRDs of VolumeSnapshots: 
 // protection is one reconcile of a VolumeProtection.
 type protection struct {
 	*Controller
-	*v1alpha1.VolumeProtection
 
+	object *v1alpha1.VolumeProtection
 	claims map[string]*corev1.PersistentVolumeClaim // the selected ones
 	events []event
 	busy   bool // a snapshot is in progress
@@ -42,7 +42,7 @@ func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Reque
 		}
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	before, p := object.DeepCopy(), &protection{Controller: c, VolumeProtection: &object}
+	before, p := object.DeepCopy(), &protection{Controller: c, object: &object}
 	failure := p.reconcile(ctx)
 	p.updateLateness()
 	reason, message := readinessOf(&object, failure)
@@ -65,14 +65,14 @@ func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Reque
 func (p *protection) reconcile(ctx context.Context) error {
 	p.holdHistory()
 	if err := p.selectClaims(ctx); err != nil {
-		if slices.ContainsFunc(p.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.KeptSnapshot != "" }) {
+		if slices.ContainsFunc(p.object.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.KeptSnapshot != "" }) {
 			err = errors.Join(err, p.releaseSnapshots(ctx)) // a wrong selector must not keep a pool full
 		}
 		return err
 	}
 	p.reconcileMirrors(ctx)
 	snapshots, err := p.listSnapshots(ctx)
-	if conditions.IsMissing(err) && p.Spec.Snapshots == nil && p.Spec.Repository == nil {
+	if conditions.IsMissing(err) && p.object.Spec.Snapshots == nil && p.object.Spec.Repository == nil {
 		return nil
 	}
 	if conditions.IsMissing(err) {
@@ -80,13 +80,13 @@ func (p *protection) reconcile(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	for i := range p.Status.Claims {
-		if !isStandby(p.Status.Claims[i]) {
-			p.reconcileSnapshots(ctx, &p.Status.Claims[i], snapshots[string(p.Status.Claims[i].UID)])
+	for i := range p.object.Status.Claims {
+		if !isStandby(p.object.Status.Claims[i]) {
+			p.reconcileSnapshots(ctx, &p.object.Status.Claims[i], snapshots[string(p.object.Status.Claims[i].UID)])
 		}
 	}
 	released := p.releaseSnapshots(ctx)
-	if err := optionsOf(p.Spec).Check(RuleOf(p.Spec.Backups)); err != nil {
+	if err := optionsOf(p.object.Spec).Check(RuleOf(p.object.Spec.Backups)); err != nil {
 		return fmt.Errorf("spec.backupOptions: %w", err)
 	}
 	return errors.Join(p.reconcileBackups(ctx), released)
@@ -94,12 +94,12 @@ func (p *protection) reconcile(ctx context.Context) error {
 
 // selectClaims updates the list of claims in the status. It skips claims that have no volume, temporary claims, and the repository.
 func (p *protection) selectClaims(ctx context.Context) error {
-	selector, err := metav1.LabelSelectorAsSelector(&p.Spec.Selector)
+	selector, err := metav1.LabelSelectorAsSelector(&p.object.Spec.Selector)
 	if err != nil {
 		return fault.New(fault.Invalid, "spec.selector: %w", err)
 	}
 	var list corev1.PersistentVolumeClaimList
-	if err := p.Client.List(ctx, &list, client.InNamespace(p.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
+	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
 		return fmt.Errorf("list the claims: %w", err)
 	}
 	p.claims = map[string]*corev1.PersistentVolumeClaim{}
@@ -107,7 +107,7 @@ func (p *protection) selectClaims(ctx context.Context) error {
 		// A claim that is terminating or lost may still be in use, so it stays listed, and its failures are reported.
 		known := p.statusOf(claim.Name) != nil && p.statusOf(claim.Name).UID == claim.UID
 		if (known || claim.Status.Phase == corev1.ClaimBound && claim.DeletionTimestamp == nil) && claim.Labels[labelRun] == "" &&
-			(p.Spec.Repository == nil || p.Spec.Repository.ClaimName != claim.Name) {
+			(p.object.Spec.Repository == nil || p.object.Spec.Repository.ClaimName != claim.Name) {
 			p.claims[claim.Name] = &claim
 		}
 	}
@@ -127,8 +127,8 @@ func (p *protection) selectClaims(ctx context.Context) error {
 			return fmt.Errorf("read the volume of the claim %s: %w", name, err)
 		}
 		status := v1alpha1.ProtectedClaim{Name: name, UID: claim.UID}
-		request := p.Annotations[v1alpha1.BackupNow]
-		if slices.ContainsFunc(p.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.BackupRequest == request }) {
+		request := p.object.Annotations[v1alpha1.BackupNow]
+		if slices.ContainsFunc(p.object.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.BackupRequest == request }) {
 			status.BackupRequest = request // it is older than this claim
 		}
 		if volume.Spec.CSI != nil {
@@ -137,27 +137,27 @@ func (p *protection) selectClaims(ctx context.Context) error {
 		statuses = append(statuses, status)
 	}
 	// A run's result must not be credited to a new claim of the same name.
-	if r := p.Status.Run; r != nil {
+	if r := p.object.Status.Run; r != nil {
 		r.Claims = slices.DeleteFunc(r.Claims, func(name string) bool {
 			return p.claims[name] == nil || p.statusOf(name) == nil || p.statusOf(name).UID != p.claims[name].UID
 		})
 	}
-	p.Status.Claims = statuses
+	p.object.Status.Claims = statuses
 	return nil
 }
 
 func (p *protection) statusOf(claim string) *v1alpha1.ProtectedClaim {
-	if i := slices.IndexFunc(p.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.Name == claim }); i >= 0 {
-		return &p.Status.Claims[i]
+	if i := slices.IndexFunc(p.object.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.Name == claim }); i >= 0 {
+		return &p.object.Status.Claims[i]
 	}
 	return nil
 }
 
 // updateLateness runs even if the reconcile has failed, because backups become late in exactly that case.
 func (p *protection) updateLateness() {
-	now, rule := p.now(), RuleOf(p.Spec.Backups)
-	for i := range p.Status.Claims {
-		claim := &p.Status.Claims[i]
+	now, rule := p.now(), RuleOf(p.object.Spec.Backups)
+	for i := range p.object.Status.Claims {
+		claim := &p.object.Status.Claims[i]
 		if rule.IsZero() {
 			claim.ScheduledSince = nil
 		} else if claim.ScheduledSince == nil {
@@ -167,7 +167,7 @@ func (p *protection) updateLateness() {
 		if last == nil {
 			last = claim.ScheduledSince
 		}
-		late := !p.Spec.Suspend && !isStandby(*claim) && rule.Late(timeOf(last), now)
+		late := !p.object.Spec.Suspend && !isStandby(*claim) && rule.Late(timeOf(last), now)
 		if late && !claim.BackupLate {
 			message := "claim " + claim.Name + ": " + describeLate(*claim)
 			p.events = append(p.events, event{corev1.EventTypeWarning, v1alpha1.ReasonBackupLate, message})

@@ -35,7 +35,7 @@ func (s *restore) stopExpiry(ctx context.Context, repositoryID string) error {
 		return err
 	}
 	for _, listed := range all {
-		sameSecret := listed.Namespace == s.Namespace && listed.Spec.Repository != nil && *listed.Spec.Repository == s.Spec.Repository
+		sameSecret := listed.Namespace == s.object.Namespace && listed.Spec.Repository != nil && *listed.Spec.Repository == s.object.Spec.Repository
 		if !sameSecret && (repositoryID == "" || listed.Status.Repository.ID != repositoryID) {
 			continue
 		}
@@ -44,7 +44,7 @@ func (s *restore) stopExpiry(ctx context.Context, repositoryID string) error {
 			return fmt.Errorf("read a VolumeProtection of the damaged repository: %w", err)
 		}
 		before := p.DeepCopy()
-		message := "the VolumeRestore " + s.Namespace + "/" + s.Name + " has found damage; no backup expires until a test passes"
+		message := "the VolumeRestore " + s.object.Namespace + "/" + s.object.Name + " has found damage; no backup expires until a test passes"
 		if p.Name == "" || !markDamaged(&p.Status.Repository, message, s.now()) {
 			continue
 		}
@@ -69,7 +69,7 @@ func (p *protection) recordRepository(ctx context.Context, r run, report *backup
 	if err != nil {
 		return fmt.Errorf("check whether the repository is in this cluster: %w", err)
 	}
-	repository := &p.Status.Repository
+	repository := &p.object.Status.Repository
 	if local && !repository.Local {
 		p.warn("BackupLocal", "the repository is stored in this cluster, so it does not protect against the loss of the cluster")
 	}
@@ -85,7 +85,7 @@ func (p *protection) isOwnGateway(ctx context.Context, host string) (bool, error
 		return false, err
 	}
 	if !strings.Contains(host, ".") {
-		host += "." + p.Namespace
+		host += "." + p.object.Namespace
 	}
 	for _, store := range stores.Items {
 		u, err := url.Parse(store.Status.Endpoint)
@@ -102,7 +102,7 @@ func (p *protection) sharesCluster(ctx context.Context, one, other string) (bool
 	for i, name := range []string{one, other} {
 		var claim corev1.PersistentVolumeClaim
 		var volume corev1.PersistentVolume
-		err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: name}, &claim)
+		err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: name}, &claim)
 		if err == nil && claim.Spec.VolumeName != "" {
 			err = p.Client.Get(ctx, client.ObjectKey{Name: claim.Spec.VolumeName}, &volume)
 		}

@@ -30,8 +30,8 @@ const maxInterruptions = 3
 // a temporary claim, and then binds its volume to the new claim, so no pod can see a partial restore.
 type restore struct {
 	*Controller
-	*v1alpha1.VolumeRestore
 
+	object *v1alpha1.VolumeRestore
 	events []event
 }
 
@@ -40,7 +40,7 @@ func (c *Controller) reconcileRestore(ctx context.Context, request ctrl.Request)
 	if err := c.Client.Get(ctx, request.NamespacedName, &object); err != nil || object.DeletionTimestamp != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	before, s := object.DeepCopy(), &restore{Controller: c, VolumeRestore: &object}
+	before, s := object.DeepCopy(), &restore{Controller: c, object: &object}
 	failure := s.reconcile(ctx)
 	if failure != nil && !s.isOver() {
 		s.setState(v1alpha1.ReasonReconcileFailed, failure.Error())
@@ -61,14 +61,14 @@ func (c *Controller) reconcileRestore(ctx context.Context, request ctrl.Request)
 }
 
 func (s *restore) reason() string {
-	if ready := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.Ready); ready != nil {
+	if ready := meta.FindStatusCondition(s.object.Status.Conditions, v1alpha1.Ready); ready != nil {
 		return ready.Reason
 	}
 	return ""
 }
 
 func (s *restore) isOver() bool {
-	return s.reason() == v1alpha1.ReasonRestoreFailed || meta.IsStatusConditionTrue(s.Status.Conditions, v1alpha1.Ready)
+	return s.reason() == v1alpha1.ReasonRestoreFailed || meta.IsStatusConditionTrue(s.object.Status.Conditions, v1alpha1.Ready)
 }
 
 func (s *restore) setState(reason, message string) {
@@ -80,18 +80,18 @@ func (s *restore) setState(reason, message string) {
 		s.events = append(s.events, event{eventType, reason, message})
 	}
 	ready := reason == v1alpha1.ReasonRestored || reason == v1alpha1.ReasonRestoredChanged
-	setCondition(&s.Status.Conditions, s.Generation, v1alpha1.Ready, ready, reason, message)
+	setCondition(&s.object.Status.Conditions, s.object.Generation, v1alpha1.Ready, ready, reason, message)
 }
 
 func (s *restore) reconcile(ctx context.Context) error {
-	if s.Spec.FromMirror != nil {
+	if s.object.Spec.FromMirror != nil {
 		return s.restoreFromMirror(ctx)
 	}
-	if s.Status.Run != nil {
-		r := run{Controller: s.Controller, BackupRun: s.Status.Run, owner: s.VolumeRestore, repository: s.Spec.Repository, spec: s.Spec.Job}
+	if s.object.Status.Run != nil {
+		r := run{Controller: s.Controller, BackupRun: s.object.Status.Run, owner: s.object, repository: s.object.Spec.Repository, spec: s.object.Spec.Job}
 		switch {
 		case r.Finished:
-		case s.Status.VolumeName != "":
+		case s.object.Status.VolumeName != "":
 			return s.handOver(ctx, r)
 		default:
 			report, err := outcome(s.step(ctx, r))
@@ -103,7 +103,7 @@ func (s *restore) reconcile(ctx context.Context) error {
 		if gone, err := r.cleanUp(ctx); !gone {
 			return err
 		}
-		s.Status.Run = nil
+		s.object.Status.Run = nil
 	}
 	if s.isOver() {
 		return nil
@@ -115,28 +115,28 @@ func (s *restore) reconcile(ctx context.Context) error {
 		return err
 	}
 	action := backupjob.Restore
-	if s.Status.Backup == nil {
+	if s.object.Status.Backup == nil {
 		action = backupjob.Find
 	}
-	s.Status.Run = s.begin(&v1alpha1.BackupRun{Action: action})
-	s.setState(v1alpha1.ReasonRestoring, "waiting for "+s.Status.Run.Waits)
+	s.object.Status.Run = s.begin(&v1alpha1.BackupRun{Action: action})
+	s.setState(v1alpha1.ReasonRestoring, "waiting for "+s.object.Status.Run.Waits)
 	return nil
 }
 
 // newClaim returns the claim that has the requested name, or nil.
 func (s *restore) newClaim(ctx context.Context) (*corev1.PersistentVolumeClaim, error) {
 	var claim corev1.PersistentVolumeClaim
-	if err := s.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Spec.Claim.Name}, &claim); apierrors.IsNotFound(err) {
+	if err := s.Client.Get(ctx, client.ObjectKey{Namespace: s.object.Namespace, Name: s.object.Spec.Claim.Name}, &claim); apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
-		return nil, fmt.Errorf("read the claim %s: %w", s.Spec.Claim.Name, err)
+		return nil, fmt.Errorf("read the claim %s: %w", s.object.Spec.Claim.Name, err)
 	}
 	return &claim, nil
 }
 
 func (s *restore) reportClaimExists() {
 	s.setState(v1alpha1.ReasonClaimExists, fmt.Sprintf("the claim %s exists, and a restore overwrites nothing: restore to another name. "+
-		"If the claim is deleted, this restore continues", s.Spec.Claim.Name))
+		"If the claim is deleted, this restore continues", s.object.Spec.Claim.Name))
 }
 
 // step returns the run's report, or nil while the run continues.
@@ -151,24 +151,24 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkMetadata(s.Spec.Claim); err != nil {
+	if err := checkMetadata(s.object.Spec.Claim); err != nil {
 		return nil, err
 	}
-	class, err := s.storageClass(ctx, s.Spec.Claim.StorageClassName)
+	class, err := s.storageClass(ctx, s.object.Spec.Claim.StorageClassName)
 	if err != nil {
 		return nil, err
 	}
 	if r.Action == backupjob.Find {
-		wanted := s.Spec.Backup
+		wanted := s.object.Spec.Backup
 		selector := backup.Selector{Name: wanted.Volume, Type: wanted.Type, ID: wanted.ID, At: timeOf(wanted.At)}
 		if selector.ID == "" {
-			selector.Name = cmp.Or(selector.Name, s.Spec.Claim.Name)
+			selector.Name = cmp.Or(selector.Name, s.object.Spec.Claim.Name)
 		}
-		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.Namespace, NamespaceUID: string(namespace.UID)}, nil)
+		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.object.Namespace, NamespaceUID: string(namespace.UID)}, nil)
 	}
-	found, encrypted := s.Status.Backup, class.Parameters[backupjob.EncryptedParameter] == "true"
-	switch size := s.Spec.Claim.Size; {
-	case found.Encrypted && !encrypted && !s.Spec.Claim.AllowUnencrypted:
+	found, encrypted := s.object.Status.Backup, class.Parameters[backupjob.EncryptedParameter] == "true"
+	switch size := s.object.Spec.Claim.Size; {
+	case found.Encrypted && !encrypted && !s.object.Spec.Claim.AllowUnencrypted:
 		return nil, fault.New(fault.Precondition, "the volume was encrypted, but the StorageClass %s is not: choose an encrypted class, "+
 			"or set spec.claim.allowUnencrypted", class.Name)
 	case found.Block && backup.TypeOf(storage.Driver(class.Provisioner)) == backup.TypeCephFS:
@@ -177,7 +177,7 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 		return nil, fault.New(fault.Precondition, "spec.claim.size is %s, but the block volume has %d bytes", size, found.Bytes)
 	}
 	spec := s.claimSpec(class.Provisioner)
-	if s.Spec.Claim.Size == nil { // the files may need more than the original request, because sizes are rounded up
+	if s.object.Spec.Claim.Size == nil { // the files may need more than the original request, because sizes are rounded up
 		spec.Resources.Requests[corev1.ResourceStorage] = *resource.NewQuantity(max(found.Bytes, spec.Resources.Requests.Storage().Value()),
 			resource.BinarySI)
 	}
@@ -201,9 +201,9 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 	switch {
 	case report == nil:
 		s.setState(v1alpha1.ReasonRestoring, "waiting for "+r.Waits)
-	case report.Interrupted && s.Status.Interruptions+1 < maxInterruptions:
+	case report.Interrupted && s.object.Status.Interruptions+1 < maxInterruptions:
 		r.Finished = true
-		s.Status.Interruptions++
+		s.object.Status.Interruptions++
 		s.events = append(s.events, event{corev1.EventTypeWarning, "RestoreInterrupted", report.Message + "; the restore starts again"})
 	case report.Damaged && !report.Done:
 		s.fail(r, "the repository is damaged, so its backups do not expire until a test passes: "+report.Message)
@@ -213,7 +213,7 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 		s.fail(r, "the Job reported no backup")
 	case r.Action == backupjob.Find:
 		r.Finished = true
-		s.Status.Backup = &v1alpha1.FoundBackup{
+		s.object.Status.Backup = &v1alpha1.FoundBackup{
 			ID: report.ID, Time: metav1.NewTime(report.Time), Volume: report.Volume, Bytes: int64(report.Bytes), Block: report.Raw,
 			Encrypted: report.Encrypted, Claim: originalClaim(report.Claim),
 		}
@@ -229,7 +229,7 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 			s.fail(r, "the temporary claim was deleted")
 			return nil
 		}
-		s.Status.VolumeName, s.Status.Changed = claim.Spec.VolumeName, shorten(report.Message)
+		s.object.Status.VolumeName, s.object.Status.Changed = claim.Spec.VolumeName, shorten(report.Message)
 	}
 	return nil
 }
@@ -241,11 +241,11 @@ func (s *restore) fail(r run, message string) {
 
 func (s *restore) succeed(r run) {
 	r.Finished = true
-	found := s.Status.Backup
+	found := s.object.Status.Backup
 	reason, message := v1alpha1.ReasonRestored, fmt.Sprintf("the claim %s has the backup %.8s of %s from %s",
-		s.Spec.Claim.Name, found.ID, found.Volume, found.Time.UTC().Format(time.RFC3339))
-	if s.Status.Changed != "" {
-		reason, message = v1alpha1.ReasonRestoredChanged, message+", but "+s.Status.Changed
+		s.object.Spec.Claim.Name, found.ID, found.Volume, found.Time.UTC().Format(time.RFC3339))
+	if s.object.Status.Changed != "" {
+		reason, message = v1alpha1.ReasonRestoredChanged, message+", but "+s.object.Status.Changed
 	}
 	s.setState(reason, message)
 }

@@ -15,14 +15,14 @@ import (
 // The backups take longer than their period, so one is always due.
 func TestSlowAndFailingBackupsBlockNeitherOtherClaimsNorTheTest(t *testing.T) {
 	now := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
-	p := &protection{Controller: &Controller{Now: func() time.Time { return now }}, VolumeProtection: &v1alpha1.VolumeProtection{
+	p := &protection{Controller: &Controller{Now: func() time.Time { return now }}, object: &v1alpha1.VolumeProtection{
 		Spec:   v1alpha1.VolumeProtectionSpec{Backups: &v1alpha1.RetentionRule{Hourly: 24}, Repository: &v1alpha1.BackupRepository{}},
 		Status: v1alpha1.VolumeProtectionStatus{Claims: []v1alpha1.ProtectedClaim{{Name: "failing"}, {Name: "a"}, {Name: "b"}}},
 	}}
 	p.updateLateness()
 	runs := map[string]int{}
 	for range 21 * 24 {
-		r := p.begin(nextRun(p.VolumeProtection, now))
+		r := p.begin(nextRun(p.object, now))
 		name := r.Claims[0]
 		if r.Action == backupjob.Test {
 			name = "test"

@@ -74,7 +74,7 @@ func RuleOf(rule *v1alpha1.RetentionRule) retention.Rule {
 func (p *protection) listSnapshots(ctx context.Context) (map[string][]*unstructured.Unstructured, error) {
 	var list unstructured.UnstructuredList
 	list.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshotList"))
-	if err := p.Client.List(ctx, &list, client.InNamespace(p.Namespace), client.MatchingLabels{labelProtection: p.Name}); err != nil {
+	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace), client.MatchingLabels{labelProtection: p.object.Name}); err != nil {
 		return nil, fmt.Errorf("list the VolumeSnapshots: %w", err)
 	}
 	byClaim := map[string][]*unstructured.Unstructured{}
@@ -86,12 +86,12 @@ func (p *protection) listSnapshots(ctx context.Context) (map[string][]*unstructu
 }
 
 func (p *protection) createSnapshot(ctx context.Context, object metav1.ObjectMeta, status *v1alpha1.ProtectedClaim) error {
-	class, err := p.snapshotClass(ctx, p.Spec.VolumeSnapshotClassName, status.Type, p.claims[status.Name])
+	class, err := p.snapshotClass(ctx, p.object.Spec.VolumeSnapshotClassName, status.Type, p.claims[status.Name])
 	if err != nil {
 		return err
 	}
 	snapshot := newSnapshot()
-	snapshot.SetNamespace(p.Namespace)
+	snapshot.SetNamespace(p.object.Namespace)
 	snapshot.SetName(object.Name)
 	snapshot.SetLabels(object.Labels)
 	snapshot.SetAnnotations(object.Annotations)
@@ -107,7 +107,7 @@ func (p *protection) createSnapshot(ctx context.Context, object metav1.ObjectMet
 
 // reconcileSnapshots takes a claim's snapshot if one is due, and deletes the expired ones. Only snapshots that are ready count.
 func (p *protection) reconcileSnapshots(ctx context.Context, status *v1alpha1.ProtectedClaim, all []*unstructured.Unstructured) {
-	now, rule := p.now(), RuleOf(p.Spec.Snapshots)
+	now, rule := p.now(), RuleOf(p.object.Spec.Snapshots)
 	var ready, pending []*unstructured.Unstructured
 	status.LastSnapshot = nil
 	for _, snapshot := range all {
@@ -122,13 +122,13 @@ func (p *protection) reconcileSnapshots(ctx context.Context, status *v1alpha1.Pr
 		}
 	}
 	status.Snapshots = len(ready)
-	if p.Spec.Suspend || rule.IsZero() {
+	if p.object.Spec.Suspend || rule.IsZero() {
 		status.SnapshotError = ""
 		return
 	}
 	due, blocked := rule.Due(timeOf(status.LastSnapshot), now), false
 	var errs []error
-	for _, snapshot := range retention.Expired(RuleOf(&p.Status.Retention.Snapshots), ready, takenAt, now) {
+	for _, snapshot := range retention.Expired(RuleOf(&p.object.Status.Retention.Snapshots), ready, takenAt, now) {
 		errs = append(errs, p.deleteSnapshot(ctx, snapshot))
 	}
 	for _, snapshot := range pending {
@@ -163,8 +163,8 @@ func (p *protection) scheduledSnapshot(claim *v1alpha1.ProtectedClaim, now time.
 	const maxPrefix = 200 // a name has at most 253 characters
 	prefix := strings.TrimRight(claim.Name[:min(len(claim.Name), maxPrefix)], ".-")
 	return metav1.ObjectMeta{
-		Name:        fmt.Sprintf("%s-%s-%.3s%.3s", prefix, now.Format("20060102-150405"), p.UID, claim.UID),
-		Labels:      map[string]string{labelProtection: p.Name, labelClaimUID: string(claim.UID)},
+		Name:        fmt.Sprintf("%s-%s-%.3s%.3s", prefix, now.Format("20060102-150405"), p.object.UID, claim.UID),
+		Labels:      map[string]string{labelProtection: p.object.Name, labelClaimUID: string(claim.UID)},
 		Annotations: map[string]string{annotationTime: now.Format(time.RFC3339)},
 	}
 }

@@ -162,8 +162,8 @@ func (d *drivers) Rewrap(ctx context.Context, peer, id string, old []byte) error
 		return err
 	}
 	secrets[kms.OldPassphrase] = string(old)
-	if err = d.servers[storage.RBD].CheckKey(ctx, id, secrets); err == nil {
-		_, err = d.servers[storage.RBD].Rewrap(ctx, id, secrets)
+	if err = d.servers[storage.RBD].Admin.CheckKey(ctx, id, secrets); err == nil {
+		_, err = d.servers[storage.RBD].Admin.Rewrap(ctx, id, secrets)
 	}
 	return err
 }

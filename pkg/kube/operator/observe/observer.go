@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
@@ -96,10 +97,7 @@ func (o *Observer) run(ctx context.Context, name types.NamespacedName, as ceph.C
 			o.Notify(ctx, name)
 			o.record(ctx, name, <-results)
 		}
-		select {
-		case <-time.After(observeInterval):
-		case <-ctx.Done():
-		}
+		wait.For(ctx, observeInterval)
 	}
 }
 

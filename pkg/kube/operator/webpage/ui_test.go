@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki/pkitest"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -104,7 +105,9 @@ func TestTheBackendServesOnlyItsOwnPage(t *testing.T) {
 		config := own.Client(pki.HTTP, pki.Operator, "")
 		config.GetClientCertificate = store.Client(pki.HTTP, pki.Operator, "").GetClientCertificate
 		transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
-		backend := model.Client{HTTP: &http.Client{Transport: transport}, URL: "https://" + c.ui.running.Addr().String()}
+		backend := model.Client{Client: jsonrpc.Client{
+			HTTP: &http.Client{Transport: transport}, URL: "https://" + c.ui.running.Addr().String(),
+		}}
 		_, err := backend.Act(t.Context(), model.Action{Verb: model.CreateVolume})
 		return err
 	}

@@ -41,7 +41,7 @@ cephFileSystemVolumeSnapshotClass: {name: ceph-filesystem, isDefault: true}
 const defaultClusterName = "ceph"
 
 // expandChart adds the objects that Rook's chart creates for the values.
-func (c *conversion) expandChart(given *node) {
+func (c reader) expandChart(given *node) {
 	at := given.at
 	at.byDefault = true
 	values := merge(c.parseEmbedded(newScalar(at, chartDefaults)), given)
@@ -78,13 +78,13 @@ func (c *conversion) expandChart(given *node) {
 	values.take("COMPUTED VALUES")
 	for _, key := range values.keys() {
 		if strings.HasPrefix(key, "ceph") && !values.get(key).isZero() {
-			c.checkUnknownValue(key, values.take(key))
+			c.checker.checkUnknownValue(key, values.take(key))
 		}
 	}
 	c.dropUnknownValues(values)
 }
 
-func (c *conversion) dropUnknownValues(values *node) {
+func (c reader) dropUnknownValues(values *node) {
 	for _, key := range values.keys() {
 		switch n := values.take(key); {
 		case !isRookish(n) && selectsOrEncrypts(key, n):
@@ -101,7 +101,7 @@ func (c *conversion) dropUnknownValues(values *node) {
 }
 
 // isEnabled removes a section's enable flag and returns its value. It adds a note for a section that is disabled.
-func (c *conversion) isEnabled(section *node) bool {
+func (c reader) isEnabled(section *node) bool {
 	if !section.isNull() && !section.isMap() {
 		c.refuse(section, "want a mapping")
 		return false
@@ -113,7 +113,7 @@ func (c *conversion) isEnabled(section *node) bool {
 	return enabled
 }
 
-func (c *conversion) eachEntry(values *node, key string, expand func(entry *node)) {
+func (c reader) eachEntry(values *node, key string, expand func(entry *node)) {
 	for _, entry := range c.listOf(values.take(key)) {
 		if !entry.isMap() {
 			c.refuse(entry, "want a mapping")
@@ -124,7 +124,7 @@ func (c *conversion) eachEntry(values *node, key string, expand func(entry *node
 	}
 }
 
-func (c *conversion) addEntry(kind string, entry, name, spec *node) *object {
+func (c reader) addEntry(kind string, entry, name, spec *node) *object {
 	if spec.isNull() {
 		spec = newMap(entry.at.below("spec"))
 	}
@@ -134,7 +134,7 @@ func (c *conversion) addEntry(kind string, entry, name, spec *node) *object {
 	return o
 }
 
-func (c *conversion) expandCluster(values *node) {
+func (c reader) expandCluster(values *node) {
 	values.setDefault("clusterName", defaultClusterName)
 	spec := values.take("cephClusterSpec")
 	cluster := c.addEntry("CephCluster", spec, values.take("clusterName"), spec)
@@ -169,7 +169,7 @@ func (c *conversion) expandCluster(values *node) {
 	}
 }
 
-func (c *conversion) addMonitoringLabels(labels *node) {
+func (c reader) addMonitoringLabels(labels *node) {
 	if !labels.isEmpty() && c.normalize(labels, c.schemas["metadata"].Properties["labels"]) {
 		c.monitoring.put("labels", merge(c.monitoring.get("labels"), labels))
 		if c.Values {
@@ -181,7 +181,7 @@ func (c *conversion) addMonitoringLabels(labels *node) {
 }
 
 // expandECPool adds an erasure-coded pool, and the replicated pool that holds the metadata of its images.
-func (c *conversion) expandECPool(entry *node) {
+func (c reader) expandECPool(entry *node) {
 	spec := entry.get("spec")
 	data := c.addEntry("CephBlockPool", entry, entry.take("name"), spec.take("dataPool"))
 	metadata := c.addEntry("CephBlockPool", entry, newScalar(entry.at, data.name()+"-metadata"), spec.take("metadataPool"))
@@ -198,7 +198,7 @@ func (c *conversion) expandECPool(entry *node) {
 	parameters.set("dataPool", data.name())
 }
 
-func (c *conversion) expandFilesystem(entry *node) {
+func (c reader) expandFilesystem(entry *node) {
 	fs := c.addEntry("CephFilesystem", entry, entry.take("name"), entry.take("spec"))
 	class := entry.take("storageClass")
 	pool := cmp.Or(class.take("pool").str(), "data0")
@@ -223,7 +223,7 @@ func defaultAnnotation(kind string) string {
 }
 
 // expandClass adds a class if the values enable it, and returns its parameters.
-func (c *conversion) expandClass(kind, driver string, class *node) (parameters *node) {
+func (c reader) expandClass(kind, driver string, class *node) (parameters *node) {
 	if !c.isEnabled(class) {
 		return nil
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 // check reports the parts of a normalized node that the API server would reject.
-func (c *conversion) check(n *node, s *schema) { c.checkBelow(n, s, s) }
+func (c checker) check(n *node, s *schema) { c.checkBelow(n, s, s) }
 
 // checkBelow returns false if the caller must remove the node.
-func (c *conversion) checkBelow(n *node, s, root *schema) (keep bool) {
+func (c checker) checkBelow(n *node, s, root *schema) (keep bool) {
 	before := len(c.notes)
 	for _, key := range n.keys() {
 		child, field := n.get(key), s.field(key)
@@ -56,7 +56,7 @@ func repeats(earlier []*node, item *node, key string) bool {
 }
 
 // problemsOf returns the violations of a node's own constraints.
-func (c *conversion) problemsOf(n *node, s *schema) (problems []string) {
+func (c checker) problemsOf(n *node, s *schema) (problems []string) {
 	for _, key := range s.Required {
 		if n.get(key) == nil {
 			problems = append(problems, "the field "+key+" is missing")
@@ -79,7 +79,7 @@ func (c *conversion) problemsOf(n *node, s *schema) (problems []string) {
 }
 
 // refuseEntries names the entries of a free mapping that each break a rule, and reports whether there are any.
-func (c *conversion) refuseEntries(n *node, s *schema, r *rule) (found bool) {
+func (c checker) refuseEntries(n *node, s *schema, r *rule) (found bool) {
 	if s.AdditionalProperties == nil || n.optional || !c.satisfies(newMap(n.at), s, r) {
 		return false
 	}
@@ -118,7 +118,7 @@ func limitOf(n *node, s *schema) string {
 
 // satisfies evaluates a rule. As in the API server, a rule that cannot be evaluated counts as failed, unless an unexpanded variable may be
 // the cause.
-func (c *conversion) satisfies(n *node, s *schema, r *rule) bool {
+func (c checker) satisfies(n *node, s *schema, r *rule) bool {
 	if r.program == nil {
 		ast, issues := c.cel.Parse(r.Rule)
 		if issues.Err() != nil {

@@ -9,13 +9,13 @@ import (
 )
 
 // convertClaims converts the device sets and the monitors' claims, whose fields have the same meaning in Holdfast.
-func (c *conversion) convertClaims(spec *node) {
+func (c diskConverter) convertClaims(spec *node) {
 	sets := spec.get("storage", "storageClassDeviceSets")
 	templates := []*node{spec.get("mon", "volumeClaimTemplate")}
 	for _, set := range sets.list() {
 		for _, key := range []string{"placement", "preparePlacement"} {
 			set.get(key).walk(func(term *node) { c.convertClaimSelector(term.get("labelSelector")) })
-			c.convertPlacement(set.get(key))
+			c.podPlacer.convertPlacement(set.get(key))
 		}
 		for _, key := range set.keys() {
 			if !strings.HasPrefix(key, "tune") {
@@ -41,7 +41,7 @@ func (c *conversion) convertClaims(spec *node) {
 }
 
 // raiseRequest gives a claim the least size that the operator accepts. Rook's users request 1 byte to bind a local volume of any size.
-func (c *conversion) raiseRequest(requests *node) {
+func (c diskConverter) raiseRequest(requests *node) {
 	request := requests.get("storage")
 	if request.isNull() || request.hasVariable() {
 		return
@@ -55,7 +55,7 @@ func (c *conversion) raiseRequest(requests *node) {
 	}
 }
 
-func (c *conversion) hasPortableOSDs() bool {
+func (c diskConverter) hasPortableOSDs() bool {
 	cluster := c.find("CephCluster", "")
 	return cluster != nil && slices.ContainsFunc(cluster.body.get("storage", "storageClassDeviceSets").list(), func(set *node) bool {
 		return set.get("portable").isTrue()
@@ -69,7 +69,7 @@ const (
 )
 
 // convertClaimSelector rewrites the labels that only the pods of Rook's device sets have.
-func (c *conversion) convertClaimSelector(selector *node) {
+func (c diskConverter) convertClaimSelector(selector *node) {
 	labels := selector.get("matchLabels")
 	if set := labels.take(rookSetLabel); set != nil {
 		c.note(labels.set(setLabel, set.str()), Changed, "it replaces "+rookSetLabel)

@@ -19,7 +19,7 @@ const optionalOfCluster = `skipUpgradeChecks continueUpgradeAfterChecksEvenIfNot
 	storage.allowDeviceClassUpdate storage.allowOsdCrushWeightUpdate storage.scheduleAlways storage.flappingRestartIntervalHours
 	storage.osdMaxUpdatesInParallel storage.migration`
 
-func (c *conversion) convertCluster(o *object) {
+func (c clusterConverter) convertCluster(o *object) {
 	if o == nil {
 		c.refuse(c.configOverride,
 			"the input has no CephCluster, but Ceph's options must become part of the CephCluster: pass it with another -f")
@@ -46,11 +46,11 @@ func (c *conversion) convertCluster(o *object) {
 	c.convertConfig(spec)
 	c.checkRanges(spec.get("network"))
 	c.dropGatewaySettings(spec)
-	c.convertClusterPlacement(spec)
+	c.podPlacer.convertClusterPlacement(spec)
 	c.exemptGateways(spec)
-	c.convertStorage(spec.ensure("storage"))
-	c.convertClaims(spec)
-	c.addMonitoringLabels(spec.get("labels").take("monitoring"))
+	c.diskConverter.convertStorage(spec.ensure("storage"))
+	c.diskConverter.convertClaims(spec)
+	c.reader.addMonitoringLabels(spec.get("labels").take("monitoring"))
 	for _, field := range podSettings {
 		for _, key := range spec.get(field).keys() {
 			if strings.HasPrefix(key, "osd-") {
@@ -76,7 +76,7 @@ func (c *conversion) convertCluster(o *object) {
 }
 
 // dropRookMachinery removes the fields that configure Rook's own pods and procedures.
-func (c *conversion) dropRookMachinery(spec *node) {
+func (c clusterConverter) dropRookMachinery(spec *node) {
 	c.drop(spec, "cephVersion", noImage)
 	c.drop(spec, "dataDirHostPath", "Holdfast uses /var/lib/holdfast instead, because uninstalling Rook deletes this directory")
 	if wipe := spec.get("cleanupPolicy", "wipeDevicesFromOtherClusters"); wipe.isTrue() {
@@ -112,7 +112,7 @@ func (c *conversion) dropRookMachinery(spec *node) {
 }
 
 // convertSecurity keeps the counters that renew the keys of daemons and CSI users.
-func (c *conversion) convertSecurity(security *node) {
+func (c clusterConverter) convertSecurity(security *node) {
 	c.dropFeature(security.take("keyRotation"), "Holdfast does not rotate the keys of encrypted OSDs")
 	if security.get("kms").isZero() {
 		c.drop(security, "kms", "it is not set")
@@ -130,7 +130,7 @@ func (c *conversion) convertSecurity(security *node) {
 
 const noProbes = "Holdfast has its own probes and health checks"
 
-func (c *conversion) convertNetwork(spec *node) {
+func (c clusterConverter) convertNetwork(spec *node) {
 	network := spec.ensure("network")
 	network.ensure("connections").ensure("encryption").setDefault("enabled", false) // Holdfast's default differs from Rook's
 	if old := network.get("hostNetwork"); old.isTrue() && slices.Contains([]string{"", "host"}, network.get("provider").str()) {
@@ -144,7 +144,7 @@ func (c *conversion) convertNetwork(spec *node) {
 }
 
 // checkRanges requires CIDRs of one IP family. The CRD checks only their characters.
-func (c *conversion) checkRanges(network *node) {
+func (c clusterConverter) checkRanges(network *node) {
 	family := network.get("ipFamily").str()
 	for _, cidr := range slices.Concat(network.get("addressRanges", "public").list(), network.get("addressRanges", "cluster").list()) {
 		prefix, err := netip.ParsePrefix(cidr.str())
@@ -161,7 +161,7 @@ func (c *conversion) checkRanges(network *node) {
 	}
 }
 
-func (c *conversion) convertManagers(mgr *node) {
+func (c clusterConverter) convertManagers(mgr *node) {
 	if count := mgr.get("count"); count.integer() > 2 {
 		c.note(mgr.set("count", int64(2)), Changed, "Holdfast runs at most two managers")
 	}
@@ -183,7 +183,7 @@ func (c *conversion) convertManagers(mgr *node) {
 	})
 }
 
-func (c *conversion) convertDashboard(dashboard *node) {
+func (c clusterConverter) convertDashboard(dashboard *node) {
 	c.drop(dashboard, "ssl", "the web page always uses TLS")
 	if enabled := dashboard.get("enabled"); enabled.isTrue() {
 		c.note(enabled, Changed, "this field now enables Holdfast's web page instead of Ceph's dashboard")
@@ -195,7 +195,7 @@ func (c *conversion) convertDashboard(dashboard *node) {
 	}
 }
 
-func (c *conversion) noteMonitoring() {
+func (c clusterConverter) noteMonitoring() {
 	for _, key := range []string{"enabled", "createPrometheusRules"} {
 		if !c.Values {
 			c.warn(c.monitoring.get(key), "the manifests have no objects for Prometheus: apply deploy/monitoring, or convert with --values")

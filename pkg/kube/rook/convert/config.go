@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-func (c *conversion) setConfigOverride(text *node) {
+func (c *input) setConfigOverride(text *node) {
 	switch {
 	case text.isEmpty():
 	case text.value == nil:
@@ -20,7 +20,7 @@ func (c *conversion) setConfigOverride(text *node) {
 }
 
 // convertConfig moves Rook's ceph.conf into spec.cephConfig. The file's options take precedence, as they do in Ceph.
-func (c *conversion) convertConfig(spec *node) {
+func (c clusterConverter) convertConfig(spec *node) {
 	config := spec.ensure("cephConfig")
 	for _, section := range config.keys() {
 		options := config.get(section)
@@ -46,7 +46,7 @@ func (c *conversion) convertConfig(spec *node) {
 	}
 }
 
-func (c *conversion) convertOption(spec, options *node, name string) {
+func (c clusterConverter) convertOption(spec, options *node, name string) {
 	switch option := options.get(name); {
 	case name == "public_network" || name == "cluster_network":
 		c.convertRange(spec, strings.TrimSuffix(name, "_network"), options.take(name))
@@ -57,7 +57,7 @@ func (c *conversion) convertOption(spec, options *node, name string) {
 	case ratioFields[name] != "":
 		c.convertRatio(spec.ensure("storage"), ratioFields[name], options.take(name))
 	case name == "osd_pool_default_min_size":
-		c.convertDefaultMinSize(option)
+		c.poolConverter.convertDefaultMinSize(option)
 	case name == "osd_crush_initial_weight":
 		c.dropKey(options, name, "Holdfast sets the weight of new OSDs")
 	case slices.Contains([]string{"fsid", "mon_host", "mon_initial_members", "keyring", "public_addr", "cluster_addr",
@@ -73,7 +73,7 @@ var ratioFields = map[string]string{
 	"mon_osd_full_ratio": "fullRatio", "mon_osd_backfillfull_ratio": "backfillFullRatio", "mon_osd_nearfull_ratio": "nearFullRatio",
 }
 
-func (c *conversion) convertRatio(storage *node, field string, option *node) {
+func (c clusterConverter) convertRatio(storage *node, field string, option *node) {
 	ratio, err := strconv.ParseFloat(option.str(), 64)
 	switch {
 	case !storage.get(field).isZero():
@@ -90,7 +90,7 @@ func (c *conversion) convertRatio(storage *node, field string, option *node) {
 }
 
 // convertRange turns one of Ceph's network options into an entry of network.addressRanges.
-func (c *conversion) convertRange(spec *node, which string, option *node) {
+func (c clusterConverter) convertRange(spec *node, which string, option *node) {
 	ranges := newList(option.at)
 	for cidr := range strings.FieldsFuncSeq(option.str(), func(r rune) bool { return r == ',' || r == ' ' }) {
 		ranges.items = append(ranges.items, newScalar(option.at, cidr))
@@ -119,7 +119,7 @@ func optionName(name string) string {
 }
 
 // parseCephConf returns the options of a ceph.conf by section.
-func (c *conversion) parseCephConf(text *node) *node {
+func (c clusterConverter) parseCephConf(text *node) *node {
 	sections, section := newMap(text.at), "global"
 	lines := strings.Split(text.str(), "\n")
 	for i := 0; i < len(lines); i++ {

@@ -16,7 +16,6 @@ import (
 	"github.com/google/cel-go/cel"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
 // File is one input: YAML or JSON, with any number of documents.
@@ -88,8 +87,8 @@ type object struct {
 
 func (o *object) name() string { return o.metadata.get("name").str() }
 
-// conversion is the state of one call of Convert.
-type conversion struct {
+// input has the objects of one call of Convert, the report, and what one part of the conversion finds out for another.
+type input struct {
 	*Converter
 	Options
 	report
@@ -98,18 +97,16 @@ type conversion struct {
 	home           string // the namespace of the Rook cluster; "" if the input does not name it
 	configOverride *node  // the text of a ceph.conf
 	toolbox        bool
-	monitoring     *node              // the "monitoring" values for Holdfast's chart
-	mountOptions   map[string]*node   // parameters for all CephFS classes
-	groups         map[string]*node   // the specs of subvolume groups, by Rook's clusterID
-	pools          map[string]string  // the kind of object that defines a pool, by the pool's name in Ceph
-	nvmePool       *node              // a deviceClass field with the value nvme
-	ratioPools     []*node            // the pools that have a target_size_ratio
-	defaultSizes   []placement.Copies // the sizes of the replicated pools that have no min_size of their own
-	osdDomain      *node              // a failureDomain field with the value osd
+	monitoring     *node             // the "monitoring" values for Holdfast's chart
+	mountOptions   map[string]*node  // parameters for all CephFS classes
+	groups         map[string]*node  // the specs of subvolume groups, by Rook's clusterID
+	pools          map[string]string // the kind of object that defines a pool, by the pool's name in Ceph
+	nvmePool       *node             // a deviceClass field with the value nvme
+	osdDomain      *node             // a failureDomain field with the value osd
 }
 
 // warnBeside warns of something that matters only for a second cluster beside Rook's.
-func (c *conversion) warnBeside(n *node, format string, args ...any) {
+func (c *input) warnBeside(n *node, format string, args ...any) {
 	if !c.InPlace {
 		c.warn(n, format, args...)
 	}
@@ -128,8 +125,8 @@ func (v *Converter) Convert(files []File, options Options) (Result, error) {
 	if !isLabel(options.ClassPrefix + "x") {
 		return Result{}, fault.New(fault.Invalid, "%q cannot start a class's name: use lowercase letters, digits and '-'", options.ClassPrefix)
 	}
-	c := &conversion{Converter: v, Options: options, monitoring: newMap(place{}),
-		mountOptions: map[string]*node{}, groups: map[string]*node{}, pools: map[string]string{}}
+	c := newConversion(&input{Converter: v, Options: options, monitoring: newMap(place{}),
+		mountOptions: map[string]*node{}, groups: map[string]*node{}, pools: map[string]string{}})
 	var documents []*node
 	for _, f := range files {
 		found, err := c.parse(f.Data, place{file: f.Name}, func(line int) int { return line })
@@ -138,7 +135,7 @@ func (v *Converter) Convert(files []File, options Options) (Result, error) {
 		}
 		documents = append(documents, found...)
 	}
-	c.collect(documents)
+	c.reader.collect(documents)
 	c.convertObjects()
 	result := Result{Report: c.sorted(files)}
 	switch {
@@ -156,7 +153,7 @@ func (v *Converter) Convert(files []File, options Options) (Result, error) {
 }
 
 // find returns the first object of a kind that has the name, or any name if name is "".
-func (c *conversion) find(kind, name string) *object {
+func (c *input) find(kind, name string) *object {
 	i := slices.IndexFunc(c.objects, func(o *object) bool { return o.kind == kind && (name == "" || o.name() == name) })
 	if i < 0 {
 		return nil
@@ -172,9 +169,9 @@ func (c *conversion) convertObjects() {
 	c.refuseForeignStorage()
 	c.objects = slices.DeleteFunc(c.objects, func(o *object) bool {
 		valid := c.convertMetadata(o)
-		return !c.normalize(o.body, c.bodySchema(o)) || !valid || c.isBuiltInPool(o)
+		return !c.normalize(o.body, c.bodySchema(o)) || !valid || c.poolConverter.isBuiltInPool(o)
 	})
-	c.objects = slices.DeleteFunc(slices.Clone(c.objects), c.moveIntoStore)
+	c.objects = slices.DeleteFunc(slices.Clone(c.objects), c.poolConverter.moveIntoStore)
 	for _, o := range c.objects {
 		if o.kind == "CephCluster" && o != c.find(o.kind, "") {
 			c.refuse(o.source, "the input has more than one CephCluster: convert each cluster separately; "+
@@ -182,19 +179,19 @@ func (c *conversion) convertObjects() {
 		} else if o != c.find(o.kind, o.name()) {
 			c.refuse(o.source, "the input has another %s of this name: remove one; if one is a patch, merge it into the other first", o.kind)
 		}
-		c.convertStorageObject(o)
+		c.poolConverter.convertStorageObject(o)
 	}
-	c.normalizeRatios()
-	c.convertCluster(c.find("CephCluster", ""))
+	c.poolConverter.normalizeRatios()
+	c.clusterConverter.convertCluster(c.find("CephCluster", ""))
 	for _, o := range c.objects {
-		c.convertIngress(o)
-		c.convertRoute(o)
+		c.publisher.convertIngress(o)
+		c.publisher.convertRoute(o)
 		if o.driver != "" {
 			c.convertClass(o)
 		}
 		c.checkObject(o)
 	}
-	c.noteMonitoring()
+	c.clusterConverter.noteMonitoring()
 }
 
 func (c *conversion) bodySchema(o *object) *schema {
@@ -205,11 +202,11 @@ func (c *conversion) bodySchema(o *object) *schema {
 }
 
 func (c *conversion) checkObject(o *object) {
-	c.check(o.body, c.bodySchema(o))
+	c.checker.check(o.body, c.bodySchema(o))
 	whole := newMap(o.source.at)
 	whole.put("metadata", o.metadata)
 	for _, r := range c.schemas[o.kind].Rules { // these rules validate the name
-		if name := o.metadata.get("name"); !name.hasVariable() && !c.satisfies(whole, &schema{}, r) {
+		if name := o.metadata.get("name"); !name.hasVariable() && !c.checker.satisfies(whole, &schema{}, r) {
 			c.refuse(name, "%s", r.Message)
 		}
 	}

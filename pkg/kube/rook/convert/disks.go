@@ -23,7 +23,7 @@ type scope struct {
 func (s scope) devices() []*node { return s.selects.get("devices").list() }
 
 // convertStorage leaves each node with the one selector that Rook uses for it.
-func (c *conversion) convertStorage(storage *node) {
+func (c diskConverter) convertStorage(storage *node) {
 	var nodes []*node
 	storage.get("nodes").filter(func(n *node) bool {
 		if repeats(nodes, n, "name") {
@@ -76,7 +76,7 @@ func (c *conversion) convertStorage(storage *node) {
 }
 
 // convertNodeName replaces a node's label kubernetes.io/hostname, by which Rook lists it, by its name.
-func (c *conversion) convertNodeName(entry *node) {
+func (c diskConverter) convertNodeName(entry *node) {
 	name := entry.get("name")
 	switch actual, known := c.NodeNames[name.str()]; {
 	case known && actual != name.str():
@@ -93,7 +93,7 @@ func (c *conversion) convertNodeName(entry *node) {
 
 // keepSelector removes the selectors that Rook does not use from the given level. It returns the node that holds the selector
 // that Rook uses, or nil.
-func (c *conversion) keepSelector(level, storage *node) (owner *node) {
+func (c diskConverter) keepSelector(level, storage *node) (owner *node) {
 	used := ""
 	for _, key := range selectors {
 		from := level
@@ -129,7 +129,7 @@ func (c *conversion) keepSelector(level, storage *node) (owner *node) {
 const needsApproval = "Holdfast creates new OSDs on these disks only after you approve them (docs/reference/operator-reference.md)"
 
 // convertSelector rewrites the only selector that is left at the given level.
-func (c *conversion) convertSelector(level *node) {
+func (c diskConverter) convertSelector(level *node) {
 	if filter := level.get("deviceFilter"); filter.str() == "all" { // Rook's internal spelling of useAllDevices
 		c.note(level.take("deviceFilter"), Changed, "it becomes useAllDevices")
 		level.put("useAllDevices", newScalar(filter.at, true))
@@ -165,7 +165,7 @@ func (c *conversion) convertSelector(level *node) {
 }
 
 // convertPartitionFilter turns a filter that only lists the kernel names of partitions into devices.
-func (c *conversion) convertPartitionFilter(level *node) {
+func (c diskConverter) convertPartitionFilter(level *node) {
 	filter := level.get("deviceFilter")
 	var devices []*node
 	for alternative := range strings.SplitSeq(filter.str(), "|") {

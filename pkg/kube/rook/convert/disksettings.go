@@ -14,7 +14,7 @@ var rookSettings = []string{"osdsPerDevice", "encryptedDevice", "metadataDevice"
 
 // convertDiskSettings moves each "config" entry to the level (cluster, node or device) at which Holdfast supports it. In Rook, a device's
 // entry overrides its node's, which overrides the cluster's.
-func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
+func (c diskConverter) convertDiskSettings(storage *node, scopes []scope) {
 	nodes := storage.get("nodes").list()
 	levels := append([]*node{storage}, nodes...)
 	for _, level := range slices.Clone(levels) {
@@ -57,7 +57,7 @@ func (c *conversion) convertDiskSettings(storage *node, scopes []scope) {
 	}
 }
 
-func (c *conversion) dropCRUSHSettings(config *node) {
+func (c diskConverter) dropCRUSHSettings(config *node) {
 	if root := config.take("crushRoot"); root.isEmpty() || root.str() == "default" {
 		c.note(root, Dropped, "all OSDs are below the CRUSH root named default")
 	} else {
@@ -80,7 +80,7 @@ func settingsOf(storage *node, s scope, key string) (all []*node) {
 	return all
 }
 
-func (c *conversion) convertEncryption(storage *node, scopes []scope, levels []*node) {
+func (c diskConverter) convertEncryption(storage *node, scopes []scope, levels []*node) {
 	const key = "encryptedDevice"
 	var all []*node
 	for _, s := range scopes {
@@ -112,7 +112,7 @@ func (c *conversion) convertEncryption(storage *node, scopes []scope, levels []*
 }
 
 // checkDBSettings also checks the levels that select no disk, as the operator does.
-func (c *conversion) checkDBSettings(storage *node, levels []*node) {
+func (c diskConverter) checkDBSettings(storage *node, levels []*node) {
 	if !slices.ContainsFunc(levels, func(level *node) bool { return !level.get("config", "metadataDevice").isEmpty() }) {
 		return
 	}
@@ -128,7 +128,7 @@ func (c *conversion) checkDBSettings(storage *node, levels []*node) {
 }
 
 // convertDBDevice gives a scope one metadataDevice, because Holdfast cannot set one for an individual disk.
-func (c *conversion) convertDBDevice(storage *node, s scope) {
+func (c diskConverter) convertDBDevice(storage *node, s scope) {
 	all := settingsOf(storage, s, "metadataDevice")
 	with := slices.DeleteFunc(slices.Clone(all), (*node).isEmpty)
 	if len(with) == 0 {
@@ -175,7 +175,7 @@ func (c *conversion) convertDBDevice(storage *node, s scope) {
 
 // classifyNVMe sets the class nvme where a selector names NVMe disks. Rook assigns that class automatically, whereas Ceph
 // would classify them as ssd.
-func (c *conversion) classifyNVMe(storage *node, scopes []scope) {
+func (c diskConverter) classifyNVMe(storage *node, scopes []scope) {
 	found, unknown := false, false
 	for _, s := range scopes {
 		classes := settingsOf(storage, s, "deviceClass")

@@ -10,7 +10,7 @@ var ownObjects = map[string]struct{ kind, field string }{
 	"mds": {"CephFilesystem", "metadataServer"}, "rgw": {"CephObjectStore", "gateway"},
 }
 
-func (c *conversion) dropGatewaySettings(spec *node) {
+func (c clusterConverter) dropGatewaySettings(spec *node) {
 	for daemon, own := range ownObjects {
 		for _, field := range podSettings {
 			if n := spec.get(field).take(daemon); !n.isZero() {
@@ -23,7 +23,7 @@ func (c *conversion) dropGatewaySettings(spec *node) {
 
 // exemptGateways overrides the rules of placement.all for the input's metadata servers and gateways, and reports the settings that cannot
 // be overridden.
-func (c *conversion) exemptGateways(spec *node) {
+func (c clusterConverter) exemptGateways(spec *node) {
 	all := spec.get("placement", "all")
 	for daemon, own := range ownObjects {
 		if c.find(own.kind, "") == nil {

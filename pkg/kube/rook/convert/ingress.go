@@ -9,7 +9,7 @@ import (
 type fields = map[string]any
 
 // canPublish reports whether the chart values of an Ingress or HTTPRoute can be kept. Both charts describe them in the same form.
-func (c *conversion) canPublish(o *object, kind string, values *node) bool {
+func (c publisher) canPublish(o *object, kind string, values *node) bool {
 	switch isPage, path := o.kind == "CephCluster", values.get("host", "path"); {
 	case values.get("host").isEmpty():
 		c.note(values, Dropped, "it has no host")
@@ -24,8 +24,8 @@ func (c *conversion) canPublish(o *object, kind string, values *node) bool {
 }
 
 // publish checks the values of an Ingress or HTTPRoute, and sets the web page's URL.
-func (c *conversion) publish(o *object, kind string, values *node) {
-	c.check(values, c.schemas[kind])
+func (c publisher) publish(o *object, kind string, values *node) {
+	c.checker.check(values, c.schemas[kind])
 	c.warn(values.get("host", "name"), "while Rook runs, its %s has the same host: choose another one", kind)
 	if o.kind == "CephCluster" {
 		c.note(o.body.ensure("ui").set("url", urlOf(values)), Added, "the web page needs the URL of its %s", kind)
@@ -37,7 +37,7 @@ func urlOf(values *node) string {
 	return "https://" + values.get("host", "name").str() + strings.TrimSuffix(values.get("host", "path").str(), "/") + "/"
 }
 
-func (c *conversion) convertIngress(o *object) {
+func (c publisher) convertIngress(o *object) {
 	if !c.canPublish(o, "Ingress", o.ingress) {
 		o.ingress = nil
 		return
@@ -79,7 +79,7 @@ func publishedPort(values, gateway *node) (port any, isTLS bool) {
 }
 
 // serviceOf returns the name of the Service of a CephCluster's web page, or of a CephObjectStore.
-func (c *conversion) serviceOf(o *object) string {
+func (c publisher) serviceOf(o *object) string {
 	if o.kind == "CephObjectStore" {
 		return c.find("CephCluster", "").name() + "-rgw-" + o.name()
 	}
@@ -87,7 +87,7 @@ func (c *conversion) serviceOf(o *object) string {
 }
 
 // publishedMetadata returns the metadata of an object that is named after the Service which it publishes.
-func (c *conversion) publishedMetadata(o *object, labels, annotations *node) any {
+func (c publisher) publishedMetadata(o *object, labels, annotations *node) any {
 	metadata := newMap(o.source.at)
 	metadata.set("name", c.serviceOf(o))
 	metadata.set("namespace", c.Namespace)
@@ -104,7 +104,7 @@ func hasPlainPort(gateway *node) bool {
 const bodySizeAnnotation = "nginx.ingress.kubernetes.io/proxy-body-size"
 
 // ingressManifest returns the Ingress of an object, as Holdfast's chart creates it.
-func (c *conversion) ingressManifest(o *object) any {
+func (c publisher) ingressManifest(o *object) any {
 	spec, port := o.ingress.clone(), "https"
 	if spec.take("port") == nil && o.kind == "CephObjectStore" && hasPlainPort(o.body.get("gateway")) { // only a TLS port is spelled out
 		port = "http"

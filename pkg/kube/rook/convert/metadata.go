@@ -32,7 +32,7 @@ func (c *conversion) convertMetadata(o *object) bool {
 			}
 		}
 	}
-	c.check(metadata, c.schemas["metadata"])
+	c.checker.check(metadata, c.schemas["metadata"])
 	name := metadata.get("name")
 	if name != nil && !name.hasVariable() && (!objectName.MatchString(name.str()) || len(name.str()) > 253) {
 		c.refuse(name, "want a name of lowercase letters, digits, '-' and '.'; if this is a template, render it first")

@@ -1,7 +1,7 @@
 package convert
 
 // explainNFS cannot create Shares, because a CephNFS describes only servers. Its exports are stored in Ceph.
-func (c *conversion) explainNFS(document *node) {
+func (c reader) explainNFS(document *node) {
 	c.note(document, Warning, "the CephNFS %s is not converted, because its exports are not in the input. List them with "+
 		"`ceph nfs export ls NAME --detailed`. Move each export's files into a CephFS claim, and create a Share with spec.claimName, and with "+
 		"the clients' networks in spec.nfs.allow (docs/guides/shares-kubernetes.md). Each Share has one server with a new address. "+

@@ -33,10 +33,10 @@ func (c *conversion) manifests() (all []any) {
 	}
 	for _, o := range c.objects {
 		if o.ingress != nil {
-			all = append(all, c.ingressManifest(o))
+			all = append(all, c.publisher.ingressManifest(o))
 		}
 		if o.route != nil {
-			all = append(all, c.routeManifests(o)...)
+			all = append(all, c.publisher.routeManifests(o)...)
 		}
 	}
 	return all

@@ -7,7 +7,7 @@ import (
 )
 
 // convertPGSettings turns the settings for Ceph's autoscaler into inputs of Holdfast's own planning.
-func (c *conversion) convertPGSettings(pool *node) {
+func (c *poolConverter) convertPGSettings(pool *node) {
 	if ratio := pool.get("replicated").take("targetSizeRatio"); ratio.isZero() {
 		c.note(ratio, Dropped, "it is not set")
 	} else {
@@ -47,7 +47,7 @@ func numberOf(n *node) float64 {
 }
 
 // normalizeRatios turns each target_size_ratio into a share. For Ceph, it is a weight relative to the pools of the same device class.
-func (c *conversion) normalizeRatios() {
+func (c *poolConverter) normalizeRatios() {
 	sums := map[string]float64{}
 	for _, pool := range c.ratioPools {
 		sums[pool.get("deviceClass").str()] += numberOf(pool.get("parameters", "target_size_ratio"))
@@ -64,7 +64,7 @@ func (c *conversion) normalizeRatios() {
 var cephSize = regexp.MustCompile(`^([1-9][0-9]*)(?:([KMGTP])i?)?B?$`)
 
 // convertExpectedSize turns target_size_bytes into policy.bytes.
-func (c *conversion) convertExpectedSize(pool *node) {
+func (c *poolConverter) convertExpectedSize(pool *node) {
 	size := pool.get("parameters", "target_size_bytes")
 	m := cephSize.FindStringSubmatch(size.str())
 	if m == nil || pool.get("policy", "bytes") != nil {

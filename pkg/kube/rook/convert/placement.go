@@ -17,7 +17,7 @@ const (
 	maxTerms = 100
 )
 
-func (c *conversion) convertClusterPlacement(spec *node) {
+func (c podPlacer) convertClusterPlacement(spec *node) {
 	placement := spec.get("placement")
 	all := placement.get("all")
 	if only := spec.get("storage").take("onlyApplyOSDPlacement"); only.isTrue() && hasAny(all, "nodeAffinity tolerations") {
@@ -42,7 +42,7 @@ func (c *conversion) convertClusterPlacement(spec *node) {
 
 // narrowOSDNodes keeps OSDs on the nodes where Rook creates them: the nodes that match all three of the placements "all", "osd" and
 // "prepareosd". In Holdfast, the nodeAffinity of "osd" replaces that of "all".
-func (c *conversion) narrowOSDNodes(placement *node) {
+func (c podPlacer) narrowOSDNodes(placement *node) {
 	var sources []*node
 	for _, kind := range []string{"all", "osd", "prepareosd"} {
 		if terms := placement.get(kind, "nodeAffinity", requiredKey, "nodeSelectorTerms"); terms != nil {
@@ -73,7 +73,7 @@ func (c *conversion) narrowOSDNodes(placement *node) {
 
 // narrowOSDTolerations removes the tolerations of "osd" that would add nodes. Rook's job that creates OSDs has only those of "all" and
 // "prepareosd". Kubernetes' own taints are temporary, so their tolerations select no nodes.
-func (c *conversion) narrowOSDTolerations(placement *node) {
+func (c podPlacer) narrowOSDTolerations(placement *node) {
 	ofJob := slices.Concat(placement.get("all", "tolerations").list(), placement.get("prepareosd", "tolerations").list())
 	placement.get("osd", "tolerations").filter(func(own *node) bool {
 		keep := strings.HasPrefix(own.get("key").str(), "node.kubernetes.io/") ||
@@ -113,7 +113,7 @@ func intersect(a, b *node) *node {
 }
 
 // convertPlacement rewrites the selectors of Rook's pods in a placement.
-func (c *conversion) convertPlacement(placement *node) {
+func (c podPlacer) convertPlacement(placement *node) {
 	placement.walk(func(term *node) {
 		if !c.convertPodSelector(term.get("labelSelector")) {
 			return
@@ -142,7 +142,7 @@ var instanceLabels = []string{
 }
 
 // convertPodSelector rewrites a selector if it selects Rook's daemons, and reports whether it did.
-func (c *conversion) convertPodSelector(selector *node) (changed bool) {
+func (c podPlacer) convertPodSelector(selector *node) (changed bool) {
 	labels, expressions := selector.get("matchLabels"), selector.get("matchExpressions")
 	widened := false
 	for _, label := range labels.keys() {

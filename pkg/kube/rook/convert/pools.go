@@ -14,7 +14,7 @@ import (
 )
 
 // isBuiltInPool reports whether an object configures one of the pools that Ceph creates for itself.
-func (c *conversion) isBuiltInPool(o *object) bool {
+func (c *poolConverter) isBuiltInPool(o *object) bool {
 	names := []string{".mgr", "device_health_metrics", ".rgw.root", ".nfs"}
 	if o.kind != "CephBlockPool" || !slices.Contains(names, o.body.get("name").str()) {
 		return false
@@ -24,7 +24,7 @@ func (c *conversion) isBuiltInPool(o *object) bool {
 }
 
 // convertStorageObject rewrites the spec of a pool, file system, object store, group or user.
-func (c *conversion) convertStorageObject(o *object) {
+func (c *poolConverter) convertStorageObject(o *object) {
 	spec := o.body
 	switch o.kind {
 	case "CephBlockPool":
@@ -77,12 +77,12 @@ func (c *conversion) convertStorageObject(o *object) {
 	}
 }
 
-func (c *conversion) convertDaemons(daemons *node) {
+func (c *poolConverter) convertDaemons(daemons *node) {
 	c.drop(daemons, "livenessProbe startupProbe readinessProbe", noProbes)
-	c.convertPlacement(daemons.get("placement"))
+	c.podPlacer.convertPlacement(daemons.get("placement"))
 }
 
-func (c *conversion) convertObjectStore(spec *node) {
+func (c *poolConverter) convertObjectStore(spec *node) {
 	c.convertPool(spec.get("metadataPool"), "", "")
 	c.convertPool(spec.get("dataPool"), "", "")
 	c.drop(spec, "healthCheck", noProbes)
@@ -102,14 +102,14 @@ const mirrorAdvice = "Mirrors need no daemon: each peer's Secret becomes a Mirro
 	"VolumeReplications become spec.mirror of a VolumeProtection, and a VolumeRestore with fromMirror promotes a copy. " +
 	"Both clusters need Holdfast, and the first transfer sends everything"
 
-func (c *conversion) dropDisabledMirroring(spec *node) {
+func (c *poolConverter) dropDisabledMirroring(spec *node) {
 	if !spec.get("mirroring", "enabled").isTrue() {
 		c.drop(spec, "mirroring", "it is not enabled")
 	}
 }
 
 // convertPool rewrites the fields that all pools have.
-func (c *conversion) convertPool(pool *node, name, kind string) {
+func (c *poolConverter) convertPool(pool *node, name, kind string) {
 	if pool == nil {
 		return
 	}
@@ -118,7 +118,7 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	c.drop(pool, "statusCheck", noProbes)
 	c.drop(pool, "application", "Holdfast sets each pool's application tag automatically")
 	parameters := pool.get("parameters")
-	c.dropMisplacedPoolOptions(pool)
+	c.checker.dropMisplacedPoolOptions(pool)
 	c.convertPGSettings(pool)
 	if replicated := pool.get("replicated"); replicated.get("replicasPerFailureDomain").integer() <= 1 {
 		c.drop(replicated, "subFailureDomain", "Rook reads it only if replicasPerFailureDomain is at least 2")
@@ -150,7 +150,7 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 	}
 	c.checkFailureDomain(pool)
 	c.checkSizes(pool.get("quotas", "maxSize"), pool.get("policy", "bytes"))
-	if domain := pool.get("failureDomain"); domain.str() == "host" && c.hasPortableOSDs() {
+	if domain := pool.get("failureDomain"); domain.str() == "host" && c.diskConverter.hasPortableOSDs() {
 		c.warn(domain, "each portable OSD is a host of its own, so copies can share a node: with enough zones, set zone")
 	}
 	if domain := pool.get("failureDomain"); domain.str() == "osd" {
@@ -168,7 +168,7 @@ func (c *conversion) convertPool(pool *node, name, kind string) {
 }
 
 // checkFailureDomain refuses the types of buckets that the CRUSH map of a new cluster lacks. The operator would wait for them for ever.
-func (c *conversion) checkFailureDomain(pool *node) {
+func (c *poolConverter) checkFailureDomain(pool *node) {
 	types, known := crush.DefaultTypes(), true
 	domain, sub := pool.get("failureDomain"), pool.get("replicated", "subFailureDomain")
 	for _, n := range []*node{domain, sub, pool.get("policy", "failure_domain")} {
@@ -186,7 +186,7 @@ func (c *conversion) checkFailureDomain(pool *node) {
 }
 
 // checkSizes refuses sizes that have the form that the CRDs require, but do not fit into 63 bits.
-func (c *conversion) checkSizes(sizes ...*node) {
+func (c *poolConverter) checkSizes(sizes ...*node) {
 	for _, size := range sizes {
 		if _, err := storage.ParseBytes(size.str()); err != nil && digits.MatchString(size.str()) && !size.hasVariable() {
 			c.refuse(size, "want a size below 8 EiB, such as 10Gi")
@@ -199,7 +199,7 @@ var digits = regexp.MustCompile(`^[0-9]`)
 var zeroQuota = regexp.MustCompile(`^[0.]+[A-Za-z]*$`)
 
 // convertMinSize drops a pool's min_size, unless the pool would then accept writes with fewer copies or chunks than before.
-func (c *conversion) convertMinSize(pool, minSize *node) {
+func (c *poolConverter) convertMinSize(pool, minSize *node) {
 	number := func(keys ...string) int { return int(pool.get(keys...).integer()) }
 	computed := placement.ErasureMinSize(number("erasureCoded", "dataChunks"), number("erasureCoded", "codingChunks"))
 	if size := number("replicated", "size"); size > 0 {
@@ -219,7 +219,7 @@ const lowerMinSize = "Holdfast would use a min_size of %d, so a pool would accep
 	"add a copy or a coding chunk, or remove this field to accept that"
 
 // convertDefaultMinSize is convertMinSize for the option osd_pool_default_min_size, which Ceph limits to each pool's size.
-func (c *conversion) convertDefaultMinSize(option *node) {
+func (c *poolConverter) convertDefaultMinSize(option *node) {
 	given, _ := strconv.Atoi(fmt.Sprint(option.plain()))
 	for _, pool := range c.defaultSizes {
 		if min(given, pool.Size) > pool.MinSize {

@@ -27,7 +27,7 @@ type setting struct {
 }
 
 // releasesOf returns the installations of Rook's cluster chart in a HelmRelease or an Application.
-func (c *conversion) releasesOf(document *node, in *inputs) (found []release) {
+func (c reader) releasesOf(document *node, in *inputs) (found []release) {
 	spec := document.get("spec")
 	charts := []string{chartOf(document, in)}
 	if isClusterRelease(document, in) {
@@ -74,7 +74,7 @@ func isUnreadRelease(document *node) bool {
 
 // refuseUnknownReleases is for an input that has values, but no known release of Rook's cluster chart. Any release with values may then
 // install that chart under another name, and the output would lack them.
-func (c *conversion) refuseUnknownReleases(in *inputs) {
+func (c reader) refuseUnknownReleases(in *inputs) {
 	unread := slices.DeleteFunc(slices.Clone(in.others), func(n *node) bool { return !isUnreadRelease(n) })
 	for _, document := range slices.Concat(in.releases, unread) {
 		if hasValuesOfAnotherChart(document, in) {
@@ -166,7 +166,7 @@ func hasOwnValues(dir string) bool {
 	return !strings.HasSuffix(path.Clean(dir), "deploy/charts/"+clusterChart)
 }
 
-func (c *conversion) fluxRelease(document *node, in *inputs) release {
+func (c reader) fluxRelease(document *node, in *inputs) release {
 	spec := document.get("spec")
 	r := release{source: document, inline: spec.get("values"),
 		namespace: cmp.Or(spec.get("targetNamespace").str(), document.get("metadata", "namespace").str())}
@@ -208,7 +208,7 @@ const valueKeys = "cephClusterSpec cephBlockPools cephFileSystems cephObjectStor
 
 // refuseMisplacedValues refuses the fields of a mapping that look like values, except the known ones. Without those values, the chart's
 // defaults would select all disks.
-func (c *conversion) refuseMisplacedValues(n *node, known ...string) {
+func (c reader) refuseMisplacedValues(n *node, known ...string) {
 	for _, key := range n.keys() {
 		field := newMap(n.at)
 		field.put(key, n.get(key))
@@ -221,7 +221,7 @@ func (c *conversion) refuseMisplacedValues(n *node, known ...string) {
 }
 
 // referencedText returns the entry of a ConfigMap or Secret that valuesFrom names, or nil if the input does not have it in clear text.
-func (c *conversion) referencedText(reference, release *node, in *inputs) *node {
+func (c reader) referencedText(reference, release *node, in *inputs) *node {
 	document, key := in.find(reference, release), cmp.Or(reference.get("valuesKey").str(), "values.yaml")
 	text := cmp.Or(document.get("stringData", key), document.get("data", key))
 	in.used[document] = true
@@ -246,7 +246,7 @@ func (c *conversion) referencedText(reference, release *node, in *inputs) *node 
 	return newScalar(text.at, string(decoded))
 }
 
-func (c *conversion) argoRelease(source *node, namespace string) release {
+func (c reader) argoRelease(source *node, namespace string) release {
 	helm := source.get("helm")
 	c.refuseMisplacedValues(source, "helm")
 	c.refuseMisplacedValues(helm, "values", "valuesObject", "valueFiles")
@@ -275,7 +275,7 @@ func (c *conversion) argoRelease(source *node, namespace string) release {
 }
 
 // listOf returns the items of a field that must be a list.
-func (c *conversion) listOf(n *node) []*node {
+func (c reader) listOf(n *node) []*node {
 	if !n.isNull() && !n.isList() && (!n.isMap() || !n.isEmpty()) { // Helm's templates find no items in {}
 		c.refuse(n, "want a list")
 	}

@@ -9,7 +9,7 @@ const (
 )
 
 // convertRoute checks the HTTPRoute of chart values. It must follow convertIngress.
-func (c *conversion) convertRoute(o *object) {
+func (c publisher) convertRoute(o *object) {
 	route, isPage := o.route, o.kind == "CephCluster"
 	o.route = nil
 	switch {
@@ -51,7 +51,7 @@ func (c *conversion) convertRoute(o *object) {
 }
 
 // routeManifests returns the HTTPRoute of an object, and the web page's BackendTLSPolicy, as Holdfast's chart creates them.
-func (c *conversion) routeManifests(o *object) []any {
+func (c publisher) routeManifests(o *object) []any {
 	service, host, port := c.serviceOf(o), o.route.get("host"), any(pagePort)
 	if given := cmp.Or(o.route.get("port"), o.body.get("dashboard", "port")); !given.isZero() {
 		port = given.plain()

@@ -136,7 +136,7 @@ func (s *schema) omits(key string, n *node) bool {
 }
 
 // normalize gives the values below n the schema's types, and removes empty fields. It returns false if it has refused a value.
-func (c *conversion) normalize(n *node, s *schema) bool {
+func (c *input) normalize(n *node, s *schema) bool {
 	if n == nil || s == nil {
 		return true
 	}

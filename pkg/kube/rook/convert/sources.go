@@ -24,7 +24,7 @@ type inputs struct {
 }
 
 // collect finds Rook's objects in the documents, and expands chart values to objects.
-func (c *conversion) collect(documents []*node) {
+func (c reader) collect(documents []*node) {
 	in := &inputs{used: map[*node]bool{}}
 	for _, document := range documents {
 		c.classify(document, in)
@@ -62,7 +62,7 @@ func groupOf(document *node) string {
 	return group
 }
 
-func (c *conversion) classify(document *node, in *inputs) {
+func (c reader) classify(document *node, in *inputs) {
 	group, kind, name := groupOf(document), document.get("kind").str(), document.get("metadata", "name").str()
 	switch {
 	case document.isList():
@@ -132,7 +132,7 @@ func unwrap(values *node) *node {
 	return values
 }
 
-func (c *conversion) skip(document *node) {
+func (c reader) skip(document *node) {
 	kind, name := document.get("kind").str(), document.get("metadata", "name").str()
 	namesService, namesNFS, namesChart := false, false, isRookish(document)
 	document.get("spec").walk(func(n *node) {
@@ -193,7 +193,7 @@ func changesObjects(document *node) bool {
 }
 
 // addResource adds one of Rook's custom resources.
-func (c *conversion) addResource(kind string, document *node) {
+func (c reader) addResource(kind string, document *node) {
 	o := &object{kind: kind, source: document, metadata: document.ensure("metadata"), body: document.ensure("spec")}
 	if id := document.get("status", "info", "clusterID").str(); id != "" && kind == "CephFilesystemSubVolumeGroup" {
 		c.groups[id] = o.body
@@ -210,7 +210,7 @@ func (c *conversion) addResource(kind string, document *node) {
 	c.objects = append(c.objects, o)
 }
 
-func (c *conversion) addClass(kind string, document *node) {
+func (c reader) addClass(kind string, document *node) {
 	o := &object{kind: kind, source: document, driver: driverOf(document), metadata: document.ensure("metadata"), body: document}
 	for _, key := range []string{"provisioner", "driver"} {
 		c.note(document.take(key), Changed, "the class uses Holdfast's driver")

@@ -10,7 +10,7 @@ import (
 var storePools = map[string]string{"buckets.data": "dataPool", "buckets.index": "metadataPool"}
 
 // moveIntoStore reports whether a CephBlockPool defines a pool of an object store, which Holdfast creates with the store.
-func (c *conversion) moveIntoStore(o *object) bool {
+func (c *poolConverter) moveIntoStore(o *object) bool {
 	if o.kind != "CephBlockPool" {
 		return false
 	}
@@ -41,7 +41,7 @@ func (c *conversion) moveIntoStore(o *object) bool {
 }
 
 // convertGatewayNetwork opens the gateways' ports on the nodes if Rook's gateways use the host network, which they do with their cluster.
-func (c *conversion) convertGatewayNetwork(gateway *node) {
+func (c *poolConverter) convertGatewayNetwork(gateway *node) {
 	own := gateway.take("hostNetwork")
 	isOn := own.isTrue()
 	if !own.isNull() {

@@ -15,7 +15,7 @@ var mustNotBeLost = regexp.MustCompile(`(?i)storage|device|disk|node|placement|a
 var restrictsIfZero = regexp.MustCompile(`\.(opMask|protocols\.s3\.enabled)$`)
 
 // checkUnknown handles a field that the schema lacks. root is the schema of the object's body.
-func (c *conversion) checkUnknown(parent *node, key string, s, root *schema) {
+func (c checker) checkUnknown(parent *node, key string, s, root *schema) {
 	n := parent.get(key)
 	hasValue, isRestriction, isSensitive := false, false, mustNotBeLost.MatchString(pathInBody(n))
 	n.walk(func(below *node) {
@@ -59,7 +59,7 @@ func selectsOrEncrypts(key string, n *node) bool {
 var poolOptions = []string{"min_size", "pg_num", "pgp_num", "pg_num_min", "pg_num_max", "pg_autoscale_mode", "bulk", "target_size_bytes"}
 
 // dropMisplacedPoolOptions drops such options from a pool's other mappings, also if they are in camel case.
-func (c *conversion) dropMisplacedPoolOptions(pool *node) {
+func (c checker) dropMisplacedPoolOptions(pool *node) {
 	for _, parent := range []*node{pool, pool.get("replicated"), pool.get("erasureCoded")} {
 		for _, key := range parent.keys() {
 			isMeant := func(option string) bool {
@@ -145,7 +145,7 @@ var harmlessValues = []string{
 }
 
 // checkUnknownValue handles a value that looks like one of the chart's own. It may be one of a newer chart.
-func (c *conversion) checkUnknownValue(key string, n *node) {
+func (c checker) checkUnknownValue(key string, n *node) {
 	i := slices.IndexFunc(harmlessValues, func(name string) bool { return editDistance(strings.ToLower(key), strings.ToLower(name)) <= 2 })
 	if i < 0 || selectsOrEncrypts(key, n) {
 		c.refuse(n, "Holdfast has no such value: correct it, or remove it from the input if you do not need it")

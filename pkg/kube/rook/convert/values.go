@@ -10,7 +10,7 @@ import (
 )
 
 // valuesOf merges the values of a release. Layers that are missing from the input are taken from the user's values files, in order.
-func (c *conversion) valuesOf(r release, files []*node) *node {
+func (c reader) valuesOf(r release, files []*node) *node {
 	values, isRelease := newMap(r.source.at), !slices.Contains(files, r.source)
 	add := func(over *node) {
 		if !over.isNull() && !over.isMap() {
@@ -63,7 +63,7 @@ func (c *conversion) valuesOf(r release, files []*node) *node {
 }
 
 // checkValuesFile reports the file that is used for a layer, and refuses it if its name fits another layer better.
-func (c *conversion) checkValuesFile(l layer, all []layer, file string) {
+func (c reader) checkValuesFile(l layer, all []layer, file string) {
 	for _, other := range all {
 		if l.reference.str() != "" && other.similarity(file) > l.similarity(file) {
 			c.refuse(l.reference, "these values would be read from %s, which seems to be %s: pass each file once, in the release's order",
@@ -93,7 +93,7 @@ var (
 	quoted = regexp.MustCompile(`\\(.)`)
 )
 
-func (c *conversion) applySetting(values *node, s setting) {
+func (c reader) applySetting(values *node, s setting) {
 	at := s.value.at
 	at.path = s.path.str()
 	current := values

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/acme"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // The interval between queries of the name servers starts at the first value, and doubles up to the second.
@@ -91,10 +92,8 @@ func (a *attempt) provideRecord(ctx context.Context, value string) error {
 			reported = missing.Error()
 			a.Progress("Waiting: " + reported)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, interval) {
 			return fmt.Errorf("wait for the TXT record: %w", ctx.Err())
-		case <-time.After(interval):
 		}
 		_, missing = zones.verify(ctx, record)
 	}
