@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/holdfast-storage/holdfast/pkg/cli"
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
@@ -32,7 +33,7 @@ func run(ctx context.Context) int {
 	root := build(cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, manual.Version(version))
 	err := root.ExecuteContext(ctx)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "error:", errorText(ctx, cli.WithCephHint(cli.WithSudo(err))))
+		fmt.Fprintln(os.Stderr, "error:", errorText(ctx, cli.WithHints(err)))
 	}
-	return cli.CodeOf(err)
+	return console.CodeOf(err)
 }

@@ -13,45 +13,26 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 )
 
 func TestNothingIsDestroyedWithoutItsOwnToken(t *testing.T) {
-	it := destroyTarget{what: `volume "data" and its data`, promptText: "data", token: "id-1"}
+	it := console.DestroyTarget{What: `volume "data" and its data`, PromptText: "data", Token: "id-1"}
 	for _, c := range []struct {
 		name    string
-		consent destroyConsent
+		consent console.DestroyConsent
 		want    error
 	}{
-		{"nothing said", destroyConsent{}, fault.Precondition},
-		{"the token of another volume of that name", destroyConsent{token: "id-0"}, fault.Denied},
-		{"another token, and --yes", destroyConsent{token: "id-0", yes: true}, fault.Denied},
-		{"its token", destroyConsent{token: "id-1"}, nil},
-		{"--yes", destroyConsent{yes: true}, nil},
+		{"nothing said", console.DestroyConsent{}, fault.Precondition},
+		{"the token of another volume of that name", console.DestroyConsent{Token: "id-0"}, fault.Denied},
+		{"another token, and --yes", console.DestroyConsent{Token: "id-0", Yes: true}, fault.Denied},
+		{"its token", console.DestroyConsent{Token: "id-1"}, nil},
+		{"--yes", console.DestroyConsent{Yes: true}, nil},
 	} {
 		cmd := New(Streams{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}, "test")
-		err := c.consent.confirm(cmd, it)
+		err := c.consent.Confirm(cmd, it)
 		if !errors.Is(err, c.want) || c.want != nil && !strings.Contains(err.Error(), "--token id-1") {
 			t.Errorf("%s: %v", c.name, err)
-		}
-	}
-}
-
-func TestYesIsEnoughForAPlanThatDestroysNothing(t *testing.T) {
-	for _, c := range []struct {
-		name    string
-		consent planConsent
-		needed  string
-		want    string
-		err     error
-	}{
-		{"nothing said", planConsent{}, "p1", "", nil},
-		{"--yes, nothing is destroyed", planConsent{yes: true}, "p1", "p1", nil},
-		{"--yes, disks are at stake", planConsent{yes: true}, "WD-1,WD-2", "", fault.Denied},
-		{"the token", planConsent{token: "WD-1,WD-2"}, "WD-1,WD-2", "WD-1,WD-2", nil},
-	} {
-		got, err := c.consent.tokenFor("p1", c.needed)
-		if got != c.want || !errors.Is(err, c.err) {
-			t.Errorf("%s: %q, %v", c.name, got, err)
 		}
 	}
 }

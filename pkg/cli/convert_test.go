@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 )
 
 const rookSamples = "../kube/rook/convert/testdata/"
@@ -14,7 +16,7 @@ func runConvertWith(input string, args ...string) (out, report string, code int)
 	var stdout, stderr bytes.Buffer
 	cmd := New(Streams{In: strings.NewReader(input), Out: &stdout, Err: &stderr}, "test")
 	cmd.SetArgs(append([]string{"convert"}, args...))
-	code = CodeOf(cmd.Execute())
+	code = console.CodeOf(cmd.Execute())
 	return stdout.String(), stderr.String(), code
 }
 

@@ -1,12 +1,6 @@
 package cli
 
-import (
-	"errors"
-	"fmt"
-	"os"
-
-	"github.com/spf13/cobra"
-)
+import "github.com/spf13/cobra"
 
 // The groups of commands, in the order in which the help shows them.
 const (
@@ -31,14 +25,4 @@ func addGroup(root *cobra.Command, group string, commands ...*cobra.Command) {
 		c.GroupID = group
 		root.AddCommand(c)
 	}
-}
-
-// WithSudo adds a hint about sudo to a permission error of an unprivileged user.
-func WithSudo(err error) error { return withSudo(err, os.Geteuid()) }
-
-func withSudo(err error, user int) error {
-	if user <= 0 || !errors.Is(err, os.ErrPermission) { // Windows has no user IDs, and reports -1
-		return err
-	}
-	return fmt.Errorf("this command requires root: run it with sudo (%w)", err)
 }

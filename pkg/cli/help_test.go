@@ -2,16 +2,15 @@ package cli
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 )
 
 // allCommands returns the command tree, root first.
@@ -96,7 +95,7 @@ func TestACommandThatDoesNotExistIsAnErrorEverywhere(t *testing.T) {
 }
 
 func TestTheDataDirectoryComesFromTheFlagThenFromTheEnvironment(t *testing.T) {
-	t.Setenv(dataDirVariable, "/srv/from-env")
+	t.Setenv(console.DataDirVariable, "/srv/from-env")
 	for line, want := range map[string]string{
 		"status":                      "/srv/from-env",
 		"status --data-dir /srv/flag": "/srv/flag",
@@ -105,21 +104,8 @@ func TestTheDataDirectoryComesFromTheFlagThenFromTheEnvironment(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	t.Setenv(dataDirVariable, "")
-	if _, err := runLine(t, "status"); err != nil && !strings.Contains(err.Error(), defaultDataDir) {
+	t.Setenv(console.DataDirVariable, "")
+	if _, err := runLine(t, "status"); err != nil && !strings.Contains(err.Error(), console.DefaultDataDir) {
 		t.Error(err)
-	}
-}
-
-func TestWhoLacksRightsIsToldToUseSudo(t *testing.T) {
-	denied := fmt.Errorf("ask the supervisor: %w", syscall.EACCES)
-	if err := withSudo(denied, 1000); err == nil || !strings.HasPrefix(err.Error(), "this command requires root: run it with sudo") ||
-		!errors.Is(err, syscall.EACCES) {
-		t.Error(err)
-	}
-	for _, same := range []error{withSudo(denied, 0), withSudo(nil, 1000)} {
-		if same != nil && same.Error() != denied.Error() {
-			t.Error(same)
-		}
 	}
 }

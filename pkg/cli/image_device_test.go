@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -11,9 +10,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/disk"
-	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
@@ -70,30 +66,5 @@ func TestADeviceIsOverwrittenOnlyWithItsToken(t *testing.T) {
 	}
 	if got, err := os.ReadFile("backing"); err != nil || !bytes.HasPrefix(got, want) {
 		t.Errorf("the device contains another disk: %v", err)
-	}
-}
-
-func TestADiskThatSharesItsSerialNumberIsFoundByItsBay(t *testing.T) {
-	m := disktest.New(t)
-	for lun, name := range []string{"sda", "sdb"} {
-		m.Add(disktest.Disk{Name: name, Size: 1e9, Serial: "0123",
-			Place: fmt.Sprint("pci0000:00/0000:00:14.0/usb2/2-1/2-1:1.0/host6/target6:0:0/6:0:0:", lun)})
-	}
-	found, err := findDevice(t.Context(), disk.Config{Root: m.Root, Images: true}, m.Root+"/dev/sdb")
-	if err != nil {
-		t.Fatal(err)
-	}
-	found.token = "wipe port.bay-0000:00:14.0-usb-1-lun-0"
-	if _, err := found.Claim(t.Context()); !errors.Is(err, fault.Denied) {
-		t.Errorf("with the token of the other bay: %v", err)
-	}
-	found.token = "wipe port.bay-0000:00:14.0-usb-1-lun-1"
-	file, err := found.Claim(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	file.Close()
-	if file.Name() != m.Root+"/dev/sdb" {
-		t.Errorf("%s is opened", file.Name())
 	}
 }

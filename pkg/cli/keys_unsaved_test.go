@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
@@ -80,7 +81,7 @@ func TestWipeNamesUnsavedPasswords(t *testing.T) {
 		var out strings.Builder
 		cmd := New(Streams{Out: io.Discard, Err: &out}, "test")
 		cmd.SetContext(t.Context())
-		warnOfBackupPasswords(cmd, dir)
+		connect.WarnOfBackupPasswords(cmd, dir)
 		if got := out.String(); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("want %q, got %q", want, got)
 		}

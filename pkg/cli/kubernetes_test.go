@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/cli/clustercmd"
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 	"github.com/holdfast-storage/holdfast/tests/harness/supportarchive"
@@ -58,7 +60,7 @@ func installFakeKubectl(t *testing.T) {
 	}
 	t.Setenv("CLUSTERS", string(clusters))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	t.Setenv(dataDirVariable, "")
+	t.Setenv(console.DataDirVariable, "")
 	t.Setenv("KUBERNETES_SERVICE_HOST", "set in every pod")
 }
 
@@ -68,7 +70,7 @@ func runPlugin(t *testing.T, args ...string) (output string, code int) {
 	root := NewPlugin(Streams{In: strings.NewReader("the input"), Out: &out, Err: &stderr}, "test")
 	root.SetArgs(args)
 	err := root.ExecuteContext(t.Context())
-	return fmt.Sprint(out.String(), stderr.String(), err), CodeOf(err)
+	return fmt.Sprint(out.String(), stderr.String(), err), console.CodeOf(err)
 }
 
 func TestThePluginShowsWhatAReadyClusterWaitsFor(t *testing.T) {
@@ -161,10 +163,10 @@ func TestHintsSayWhereCephRuns(t *testing.T) {
 	if output, _ := runPlugin(t, "explain", "HF-DATA-DAMAGED"); !strings.Contains(output, where) {
 		t.Error(output)
 	}
-	if err := WithCephHint(fault.New(fault.Precondition, "run `ceph osd unset norebalance`")); !strings.Contains(err.Error(), where) {
+	if err := clustercmd.WithCephHint(fault.New(fault.Precondition, "run `ceph osd unset norebalance`")); !strings.Contains(err.Error(), where) {
 		t.Error(err)
 	}
-	if err := WithCephHint(fault.New(fault.Invalid, "ceph is fine")); err.Error() != "ceph is fine" {
+	if err := clustercmd.WithCephHint(fault.New(fault.Invalid, "ceph is fine")); err.Error() != "ceph is fine" {
 		t.Error(err)
 	}
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 )
 
 // An agent without coordinators takes orders locally, whatever certificate the user has.
 func TestAnAgentThatIsNotCoordinatedIsOrderedHere(t *testing.T) {
 	dir := t.TempDir()
-	t.Setenv(certsVariable, t.TempDir())
+	t.Setenv(connect.CertsVariable, t.TempDir())
 	p, err := plan.Plan{
 		Subject: "osd on D1", What: "make an OSD", Parent: "0", Steps: []plan.Step{{Kind: "a", What: "a", Args: []byte(`{}`)}},
 	}.Seal(1)

@@ -6,15 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 
-	"golang.org/x/text/encoding/unicode"
-
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
-	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 	"github.com/holdfast-storage/holdfast/tests/harness/manual"
 )
@@ -64,42 +60,7 @@ func balanceWith(t *testing.T, flag, text string) (out, said string) {
 	return runArgs(args...)
 }
 
-// readWith reads the example dumps, of which one is replaced by a text.
-func readWith(t *testing.T, flag, text string) (placement.Cluster, error) {
-	t.Helper()
-	dumps := exampleDumps(t)
-	dumps[flag] = text
-	files := clusterFiles{osdmap: savedDump(t, dumps["osdmap"]), crush: savedDump(t, dumps["crush"]), pgs: savedDump(t, dumps["pgs"])}
-	return files.readFiles()
-}
-
-func gzipped(text string) string {
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	w.Write([]byte(text))
-	w.Close()
-	return packed.String()
-}
-
-func TestDumpsAreReadInTheFormsThatUsersSave(t *testing.T) {
-	dumps := exampleDumps(t)
-	want, err := readWith(t, "", "")
-	if err != nil || len(want.PGs) == 0 || want.OSDs.Existing() == 0 || len(want.Crush.Devices) == 0 {
-		t.Fatalf("the example is %+v: %v", want, err)
-	}
-	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(dumps["osdmap"])
-	for name, form := range map[string][2]string{
-		"inf":         {"osdmap", strings.Replace(dumps["osdmap"], "{", `{"read_balance": {"score": inf, "stable": -nan},`, 1)},
-		"UTF-16":      {"osdmap", wide},
-		"ceph report": {"osdmap", "report 1\n" + `{"version": "18.2.7", "osdmap": ` + dumps["osdmap"] + "}"},
-		"text around": {"pgs", "[root@n1 ~]# ceph pg dump\r\n" + dumps["pgs"] + "\r\ndumped all\r\n"},
-		"gzip":        {"pgs", gzipped(dumps["pgs"])},
-		"CRLF":        {"crush", strings.ReplaceAll(dumps["crush"], "\n", "\r\n")},
-	} {
-		if got, err := readWith(t, form[0], form[1]); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %+v, %v", name, got, err)
-		}
-	}
+func TestDumpsThatCannotBeUsedAreExplained(t *testing.T) {
 	if _, said := balanceWith(t, "osdmap", "epoch 40\nflags sortbitwise\n"); !regexp.MustCompile("plain-text.*-f json").MatchString(said) {
 		t.Errorf("the plain form: %s", said)
 	}
@@ -197,4 +158,12 @@ func TestAChangeSaysWhenItDoesNotFitOrCannotBeChecked(t *testing.T) {
 	if out, said := plan(noRatios, full, "--remove-osd", "0"); !strings.Contains(out, "changes left out") {
 		t.Errorf("with full OSDs and no ratios: %s%s", out, said)
 	}
+}
+
+func gzipped(text string) string {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	w.Write([]byte(text))
+	w.Close()
+	return packed.String()
 }

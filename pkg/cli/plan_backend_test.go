@@ -7,44 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 )
-
-func TestWhereThePersonsCertificateIs(t *testing.T) {
-	dir := t.TempDir()
-	own := filepath.Join(dir, "coordinator", "admin")
-	look := func(args ...string) (string, bool, bool) {
-		cmd := &cobra.Command{}
-		cmd.PersistentFlags().String("data-dir", dir, "")
-		addCoordinatorFlags(cmd)
-		if err := cmd.ParseFlags(args); err != nil {
-			t.Fatal(err)
-		}
-		return certsOf(cmd)
-	}
-	t.Setenv(certsVariable, "")
-	if _, requested, _ := look(); requested {
-		t.Error("nobody has asked for coordinators")
-	}
-	if err := os.MkdirAll(own, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if got, requested, exists := look(); got != own || requested || !exists {
-		t.Errorf("of `holdfast up`: %s, %v, %v", got, requested, exists)
-	}
-	if got, requested, exists := look("--endpoints", "10.0.0.1:1"); got != own || !requested || !exists {
-		t.Errorf("with endpoints: %s, %v, %v", got, requested, exists)
-	}
-	t.Setenv(certsVariable, "/elsewhere")
-	if got, requested, _ := look(); got != "/elsewhere" || !requested {
-		t.Errorf("by the environment: %s, %v", got, requested)
-	}
-	if got, requested, _ := look("--certs", "/here"); got != "/here" || !requested {
-		t.Errorf("by the flag: %s, %v", got, requested)
-	}
-}
 
 // When the certificates from `holdfast up` exist, plans are requested from the coordinators.
 func TestPlansAreAskedForWhereTheyAreKept(t *testing.T) {
@@ -52,7 +17,7 @@ func TestPlansAreAskedForWhereTheyAreKept(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "coordinator", "admin"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv(certsVariable, "")
+	t.Setenv(connect.CertsVariable, "")
 	if _, err := runLine(t, "--data-dir "+dir+" plan list"); !errors.Is(err, fault.NotFound) { // there is no coordinator certificate
 		t.Errorf("the coordinators are not asked: %v", err)
 	}
@@ -61,7 +26,7 @@ func TestPlansAreAskedForWhereTheyAreKept(t *testing.T) {
 // TestPlansOfThisMachineAloneNeedNoCoordinator uses a plan that predates the coordinators, while no coordinator responds.
 func TestPlansOfThisMachineAloneNeedNoCoordinator(t *testing.T) {
 	dir, root := t.TempDir(), fakeDisks(t, 4, 4)
-	t.Setenv(certsVariable, "")
+	t.Setenv(connect.CertsVariable, "")
 	file := filepath.Join(t.TempDir(), "p.json")
 	if out, err := runLine(t,
 		"--data-dir "+dir+" plan --images --root "+root+" new media --disk D1,D2 --mount /mnt/media --out "+file); err != nil {
@@ -79,11 +44,5 @@ func TestPlansOfThisMachineAloneNeedNoCoordinator(t *testing.T) {
 	}
 	if out, err := runLine(t, "--data-dir "+dir+" plan show "+id[:6]); err != nil || !strings.Contains(out, "media") {
 		t.Errorf("%v: %s", err, out)
-	}
-}
-
-func TestTokensAreComparedInAnyOrder(t *testing.T) {
-	if !sameToken("B,A", "A,B") || sameToken("A", "A,B") || sameToken("", "A") {
-		t.Error("they are not")
 	}
 }

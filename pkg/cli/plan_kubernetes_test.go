@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 )
 
@@ -42,8 +43,8 @@ esac
 		root := New(Streams{Out: &out, Err: &out}, "test")
 		root.SetArgs(strings.Fields(c.line))
 		err := root.ExecuteContext(t.Context())
-		if output := fmt.Sprint(out.String(), err); CodeOf(err) != c.code || !strings.Contains(output, c.says) {
-			t.Errorf("%s: status %d, %q, want %d, %q", c.line, CodeOf(err), output, c.code, c.says)
+		if output := fmt.Sprint(out.String(), err); console.CodeOf(err) != c.code || !strings.Contains(output, c.says) {
+			t.Errorf("%s: status %d, %q, want %d, %q", c.line, console.CodeOf(err), output, c.code, c.says)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/cli/plancmd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 )
 
@@ -22,7 +23,7 @@ func phase(t *testing.T, line string) executor.Phase {
 		t.Fatalf("%s: %v\n%s", line, err, out)
 	}
 	_, object, _ := strings.Cut(out, "{") // skip the human-readable text
-	var row planRow
+	var row plancmd.PlanRow
 	if err := json.NewDecoder(strings.NewReader("{" + object)).Decode(&row); err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, out)
 	}

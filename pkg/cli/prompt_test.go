@@ -5,7 +5,6 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,10 +12,11 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/cli/plancmd"
+	"github.com/holdfast-storage/holdfast/tests/harness/terminal"
 )
 
 // runOnTerminal runs a command line on a pseudo-terminal, and returns the screen. If out is not nil, it gets the standard output.
@@ -30,30 +30,11 @@ func runOnTerminal(t *testing.T, line, typed string, out io.Writer) (string, err
 
 func onTerminal(t *testing.T, typed string, out io.Writer, run func(*cobra.Command) error) (string, error) {
 	t.Helper()
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer keyboard.Close()
-	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
-	if err = errors.Join(err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
-		t.Fatal(err)
-	}
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	screen := make(chan []byte)
-	go func() {
-		text, _ := io.ReadAll(keyboard) // ends with EIO when the terminal is closed
-		screen <- text
-	}()
-	fmt.Fprint(keyboard, typed)
-	cmd := New(Streams{In: terminal, Out: cmp.Or(out, io.Writer(terminal)), Err: terminal}, "test")
-	cmd.SetContext(t.Context())
-	err = run(cmd)
-	terminal.Close()
-	return string(<-screen), err
+	return terminal.Run(t, typed, func(tty *os.File) error {
+		cmd := New(Streams{In: tty, Out: cmp.Or(out, io.Writer(tty)), Err: tty}, "test")
+		cmd.SetContext(t.Context())
+		return run(cmd)
+	})
 }
 
 func TestAPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
@@ -118,11 +99,11 @@ func TestAPlanThatChangedDuringThePromptNeedsAnotherConfirmation(t *testing.T) {
 		return plan.Plan{Steps: []plan.Step{{What: what}}, Notes: notes}
 	}
 	cmd, preview := New(Streams{Out: io.Discard, Err: io.Discard}, "test"), with("copies 1 -> 2; 5 GiB")
-	if err := confirmIfChanged(cmd, preview, with("copies 1 -> 2; 6 GiB")); err != nil {
+	if err := plancmd.ConfirmIfChanged(cmd, preview, with("copies 1 -> 2; 6 GiB")); err != nil {
 		t.Errorf("with more data: %v", err)
 	}
 	for _, stored := range []plan.Plan{with("copies 1 -> 3; 5 GiB"), with("copies 1 -> 2; 5 GiB", "a new warning")} {
-		if confirmIfChanged(cmd, preview, stored) == nil {
+		if plancmd.ConfirmIfChanged(cmd, preview, stored) == nil {
 			t.Errorf("approved:\n%s", stored.Text())
 		}
 	}

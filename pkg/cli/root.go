@@ -1,20 +1,21 @@
-// Package cli implements the commands of the holdfast program, with one file per command group. It is pure Go, and talks to Holdfast's
-// services over their sockets. Commands write data to stdout, and progress, questions and hints to stderr. If a command succeeds, the exit
-// status is 0. The package must not import any Ceph library.
+// Package cli builds the command tree of the holdfast program from the packages in its folder, one for each subject. They are pure Go, talk
+// to Holdfast's services over their sockets, and must not import any Ceph library. Commands write data to stdout, and progress, questions
+// and hints to stderr. If a command succeeds, the exit status is 0.
 //
-// The commands for images and the calculators also build for Windows and macOS. All other files have the build tag linux, and
-// commands_other.go replaces their commands.
+// Only console, imagecmd, calccmd and kubecmd also build for Windows and macOS; commands_other.go replaces the other commands there.
 package cli
 
 import (
-	"errors"
 	"io"
 	"os"
 	"runtime"
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/cli/calccmd"
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
+	"github.com/holdfast-storage/holdfast/pkg/cli/imagecmd"
+	"github.com/holdfast-storage/holdfast/pkg/cli/kubecmd"
 	"github.com/holdfast-storage/holdfast/pkg/cli/manual"
 )
 
@@ -22,42 +23,6 @@ import (
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
-}
-
-// ExitCode is an error with its own exit status. Other errors exit with 1.
-type ExitCode struct {
-	Code int
-	Err  error
-}
-
-func (e *ExitCode) Error() string { return e.Err.Error() }
-func (e *ExitCode) Unwrap() error { return e.Err }
-
-// CodeOf returns the exit status for err.
-func CodeOf(err error) int {
-	var exit *ExitCode
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &exit):
-		return exit.Code
-	default:
-		return 1
-	}
-}
-
-// The default data directory, and the environment variable that overrides it.
-const (
-	defaultDataDir  = "/var/lib/holdfast"
-	dataDirVariable = "HOLDFAST_DATA_DIR"
-)
-
-// self returns the start of a command line that runs this program on the same cluster. It is used in hints.
-func self(cmd *cobra.Command) string {
-	if dir, _ := cmd.Flags().GetString("data-dir"); dir != defaultDataDir {
-		return "holdfast --data-dir " + shell.Quote(dir)
-	}
-	return "holdfast"
 }
 
 // New builds the command tree.
@@ -78,24 +43,16 @@ func New(streams Streams, version string) *cobra.Command {
 	root.SetOut(streams.Out)
 	root.SetErr(streams.Err)
 	flags := root.PersistentFlags()
-	flags.String("data-dir", defaultDataDir, "the cluster's directory on this machine; $"+dataDirVariable+" overrides the default")
+	flags.String("data-dir", console.DefaultDataDir, "the cluster's directory on this machine; $"+console.DataDirVariable+" overrides the default")
 	flags.BoolP("help", "h", false, "show help for the command")
 	root.Flags().BoolP("version", "v", false, "show the version of this program")
-	if dir := os.Getenv(dataDirVariable); dir != "" {
+	if dir := os.Getenv(console.DataDirVariable); dir != "" {
 		_ = flags.Lookup("data-dir").Value.Set(dir) // setting a string flag cannot fail
 	}
 	root.AddGroup(groups...)
-	addGroup(root, groupDaily, statusCommand(), explainCommand(), clusterOnly(uiCommand()), volumeCommand(), clusterOnly(shareCommand()),
-		clusterOnly(backupCommand()), clusterOnly(bucketCommand()), disksCommand())
-	addGroup(root, groupSetup, preflightCommand(), upCommand(), downCommand(), clusterOnly(inviteCommand()), joinCommand(),
-		clusterOnly(nodesCommand()), clusterOnly(osdCommand()), clusterOnly(poolCommand()), addPlanNamespaceFlag(planCommand()),
-		clientCommand(), clusterOnly(mirrorCommand()), notifyCommand(), keysCommand(), clusterOnly(upgradeCommand()))
-	addGroup(root, groupRare, clusterOnly(leaveCommand()), rescueCommand(), clusterOnly(networkCommand()), supportCommand(),
-		watchdogCommand(), clusterOnly(benchCommand()), clusterOnly(coordinatorCommand()), agentCommand(), clusterOnly(policyCommand()))
-	for _, tool := range cephToolCommands() {
-		addGroup(root, groupRare, clusterOnly(tool))
-	}
-	addGroup(root, groupTools, imageCommand(), layoutCommand(), placementCommand(), crushCommand(), convertCommand(), takeoverCommand())
+	addLinuxCommands(root)
+	addGroup(root, groupTools, imagecmd.ImageCommand(), calccmd.LayoutCommand(), calccmd.PlacementCommand(), calccmd.CrushCommand(),
+		kubecmd.ConvertCommand(), kubecmd.TakeoverCommand())
 	help := manual.HelpCommand("holdfast help volume create")
 	addGroup(root, groupProgram, help, withCephVersions(versionCommand()))
 	root.SetHelpCommand(help)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/tests/harness/executable"
 )
 
@@ -32,7 +33,7 @@ func TestTheWebPageOnKubernetes(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	t.Setenv(dataDirVariable, "")
+	t.Setenv(console.DataDirVariable, "")
 	for _, c := range []struct {
 		line, want string
 		fails      bool

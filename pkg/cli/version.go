@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 )
 
 // versions is the output of `holdfast version`. Each of Ceph's versions has either a value or an error, unless it does not apply.
@@ -25,13 +27,13 @@ func versionCommand() *cobra.Command {
 		Example: "  holdfast version\n  kubectl holdfast version",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return versions{}.print(cmd) },
 	}
-	addOutputFlag(cmd)
+	console.AddOutputFlag(cmd)
 	return cmd
 }
 
 func (v versions) print(cmd *cobra.Command) error {
 	v.Holdfast = cmd.Root().Version
-	return emit(cmd, v, nil, func(w io.Writer) {
+	return console.Emit(cmd, v, nil, func(w io.Writer) {
 		line := func(label, value, reason string) {
 			if reason != "" {
 				value = "unknown: " + reason

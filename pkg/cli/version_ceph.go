@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/cli/clustercmd"
+	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 )
 
@@ -22,13 +25,13 @@ const versionTimeout = 15 * time.Second
 
 // withCephVersions adds Ceph's versions to the output of the command.
 func withCephVersions(cmd *cobra.Command) *cobra.Command {
-	addNamespaceFlag(cmd)
+	console.AddNamespaceFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), versionTimeout)
 		defer cancel()
 		cmd.SetContext(ctx)
 		var v versions
-		if _, kubernetes := namespaceOf(cmd); !kubernetes {
+		if _, kubernetes := console.NamespaceOf(cmd); !kubernetes {
 			if installed, err := installedCeph(ctx); err != nil {
 				v.InstalledError = err.Error()
 			} else {
@@ -38,7 +41,7 @@ func withCephVersions(cmd *cobra.Command) *cobra.Command {
 		if v.Running, err = runningCeph(cmd); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			v.RunningError = "the cluster has not responded for " + versionTimeout.String()
 		} else if err != nil {
-			v.RunningError = WithSudo(err).Error()
+			v.RunningError = console.WithSudo(err).Error()
 		}
 		return v.print(cmd)
 	}
@@ -79,19 +82,19 @@ func runningCeph(cmd *cobra.Command) (list []string, _ error) {
 
 func versionsQuery(cmd *cobra.Command) (command.Cmd, error) {
 	argv := []string{"ceph", "versions", "--format", "json"}
-	namespace, kubernetes := namespaceOf(cmd)
+	namespace, kubernetes := console.NamespaceOf(cmd)
 	if !kubernetes {
-		dir, _ := dataDir(cmd) // adminPaths reports a bad directory
+		dir, _ := connect.DataDir(cmd) // adminPaths reports a bad directory
 		switch id, err := config.ReadIdentity(dir); {
 		case errors.Is(err, fault.NotFound):
 			return command.Cmd{}, fmt.Errorf("there is no cluster in %s", dir)
 		case id.Client != "":
 			return command.Cmd{}, errors.New("this machine is only a client of the cluster")
 		}
-		paths, err := adminPaths(cmd)
+		paths, err := clustercmd.AdminPaths(cmd)
 		return command.Cmd{Name: argv[0], Args: argv[1:], Env: paths.AdminEnvironment()}, err
 	}
-	client, err := kubectlIn(cmd, namespace)
+	client, err := console.KubectlIn(cmd, namespace)
 	if err != nil {
 		return command.Cmd{}, err
 	}

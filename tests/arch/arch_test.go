@@ -46,9 +46,9 @@ var pure = []string{
 // outside lists, for each external module, the only packages that may import it. A name that ends in "/" includes the subfolders.
 var outside = map[string][]string{
 	"github.com/ceph/go-ceph":             {"pkg/ceph/native", "pkg/ceph/s3"},
-	"github.com/spf13/cobra":              {"cmd/holdfast", "cmd/holdfastd", "pkg/cli", "pkg/cli/manual"},
+	"github.com/spf13/cobra":              {"cmd/holdfast", "cmd/holdfastd", "pkg/cli/"},
 	"github.com/prometheus/client_golang": {"csi/server", "pkg/control/agent", "pkg/control/coordinator", "pkg/health/metrics"},
-	"os/exec":                             {"pkg/base/command", "csi/attach/attachd", "pkg/control/preflight", "pkg/cli"},
+	"os/exec":                             {"pkg/base/command", "csi/attach/attachd", "pkg/control/preflight", "pkg/cli/"},
 	"sigs.k8s.io/controller-runtime":      {"cmd/holdfast-operator", "pkg/kube/operator/", "pkg/kube/rook/swap"},
 	"k8s.io/client-go":                    {"pkg/kube/operator/", "pkg/kube/rook/swap"},
 	"github.com/nicksnyder/go-i18n":       {"pkg/web"},

@@ -1,0 +1,77 @@
+package machinecmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/cli/console"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
+)
+
+// offerDisks asks a user on a terminal where a new cluster stores its data, unless a flag says so. The answer becomes --disk.
+func offerDisks(cmd *cobra.Command, dir string) error {
+	_, err := config.ReadIdentity(dir)
+	isChosen := slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed)
+	if !errors.Is(err, fault.NotFound) || !console.IsInteractive(cmd) || isChosen {
+		return nil //nolint:nilerr // the start reports an unreadable directory
+	}
+	inventory, err := disk.NewScanner(disk.Config{}).Scan(cmd.Context())
+	if err != nil {
+		return fmt.Errorf("look for blank disks (--disk or --osds skips that): %w", err)
+	}
+	chosen, err := askForDisks(cmd, slices.DeleteFunc(inventory.Disks, func(d storage.Disk) bool { return !d.Free() || len(d.ByID) == 0 }))
+	for _, d := range chosen {
+		err = errors.Join(err, cmd.Flags().Set("disk", string(d.ID)))
+	}
+	return err
+}
+
+// askForDisks returns the blank disks that the user has chosen, or none for a trial. No answer is the default for either.
+func askForDisks(cmd *cobra.Command, blank []storage.Disk) (chosen []storage.Disk, _ error) {
+	const trial = "A trial cluster keeps its data in files on this machine's system disk, and is lost with that disk."
+	w := cmd.ErrOrStderr()
+	refused := fault.New(fault.Precondition, "no cluster was created: repeat the command, or name blank disks with --disk. "+
+		"`%s disks list` shows why a disk is not free", console.Self(cmd))
+	if len(blank) == 0 {
+		fmt.Fprintln(w, "No blank disk is connected.", trial)
+		if !console.AskYes(cmd, "Create a trial cluster?") {
+			return nil, refused
+		}
+		return nil, nil
+	}
+	table := console.Table{Header: []string{"NUMBER", "SIZE", "MODEL", "ID"}}
+	for i, d := range blank {
+		table.Rows = append(table.Rows, []string{strconv.Itoa(i + 1), d.Size.Decimal(), console.OrDash(d.Model), string(d.ID)})
+	}
+	fmt.Fprintln(w, "These disks are blank. Holdfast uses each chosen disk whole, and keeps a copy of the data on up to three of them.")
+	if err := table.Print(w, ""); err != nil {
+		return nil, err
+	}
+	fmt.Fprintln(w, trial)
+	answer := strings.ToLower(console.Prompt(cmd, `Type the numbers of the disks to use, "all" or "trial": `))
+	switch answer {
+	case "trial":
+		return nil, nil
+	case "all":
+		return blank, nil
+	}
+	for word := range strings.FieldsSeq(strings.ReplaceAll(answer, ",", " ")) {
+		n, err := strconv.Atoi(word)
+		if err != nil || n < 1 || n > len(blank) || slices.ContainsFunc(chosen, func(d storage.Disk) bool { return d.ID == blank[n-1].ID }) {
+			return nil, fmt.Errorf("%q is not the number of another disk; %w", word, refused)
+		}
+		chosen = append(chosen, blank[n-1])
+	}
+	if len(chosen) == 0 {
+		return nil, refused
+	}
+	return chosen, nil
+}
