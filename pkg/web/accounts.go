@@ -75,7 +75,7 @@ func (s *Server) logInByPassword(r *http.Request, v *view) (claims, *refusedLogi
 }
 
 // parseAccount lets a verb for the own login apply only to that, and no other verb, so that administrators cannot lock themselves out.
-func (v *view) parseAccount(a *model.Action, form url.Values) error {
+func (v submission) parseAccount(a *model.Action, form url.Values) error {
 	a.Name = strings.ToLower(a.Name)
 	switch {
 	case !v.isPrivate:
@@ -85,7 +85,7 @@ func (v *view) parseAccount(a *model.Action, form url.Values) error {
 	case a.Verb.ChangesOwnLogin():
 		a.Name = v.Session.Name
 		a.Login = model.Login{Password: model.Secret(form.Get("current")), Code: model.Secret(form.Get("code"))}
-	case a.Verb != model.AddAccount && v.IsOwnAccount(a.Name):
+	case a.Verb != model.AddAccount && v.AccountView().IsOwnAccount(a.Name):
 		return errors.New(v.language.text("account.own"))
 	}
 	return nil
@@ -104,18 +104,20 @@ func (s *Server) keepLogin(w http.ResponseWriter, r *http.Request, v *view, acco
 }
 
 // OffersPassword reports whether there is an account to log in to.
-func (v *view) OffersPassword() bool {
+func (v accountView) OffersPassword() bool {
 	feed := v.server.feed
 	return len(feed.latest.Load().Accounts) > 0 || len(feed.within(context.Background(), liveInterval).Accounts) > 0
 }
 
 // AcceptsPassword reports whether a password may be sent on this connection.
-func (v *view) AcceptsPassword() bool { return v.isPrivate }
+func (v accountView) AcceptsPassword() bool { return v.isPrivate }
 
-func (v *view) IsOwnAccount(name string) bool { return v.Session.Stamp != "" && v.Session.Name == name }
+func (v accountView) IsOwnAccount(name string) bool {
+	return v.Session.Stamp != "" && v.Session.Name == name
+}
 
 // OwnAccount returns nil for a login by a link.
-func (v *view) OwnAccount() *model.Account {
+func (v accountView) OwnAccount() *model.Account {
 	if account, found := v.Account(v.Session.Name); found && v.Session.Stamp != "" {
 		return &account
 	}
@@ -123,7 +125,7 @@ func (v *view) OwnAccount() *model.Account {
 }
 
 // ChosenAccount returns the account in the query, unless that is the user's own.
-func (v *view) ChosenAccount() *model.Account {
+func (v accountView) ChosenAccount() *model.Account {
 	if account, found := v.Account(v.Query.Get("name")); found && !v.IsOwnAccount(account.Name) {
 		return &account
 	}

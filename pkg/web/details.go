@@ -102,7 +102,7 @@ func (s *Server) download(topic model.Topic) func(http.ResponseWriter, *http.Req
 	return func(w http.ResponseWriter, r *http.Request, v *view) {
 		v.state = s.feed.latest.Load()
 		status, q := http.StatusUnprocessableEntity, v.query()
-		paths, err := v.selectedPaths(r.PostForm)
+		paths, err := v.submission().selectedPaths(r.PostForm)
 		q.Topic, q.Paths = topic, paths
 		switch {
 		case !v.HasFullAccess():

@@ -177,7 +177,7 @@ func TestAGraphHasAGapWhereNothingWasMeasured(t *testing.T) {
 	s := fineSite(t)
 	v := &view{state: &state{Overview: &model.Overview{}}, server: s.Server, language: s.languages[english],
 		Details: exampleDetails(false)}
-	if c := v.Charts()[0]; strings.Count(c.Lines[0].Path, "M") != 2 || c.Values[1] != "48 MiB/s" || c.Times[1] != "−45 min" ||
+	if c := v.HealthView().Charts()[0]; strings.Count(c.Lines[0].Path, "M") != 2 || c.Values[1] != "48 MiB/s" || c.Times[1] != "−45 min" ||
 		c.Lines[0].Most != "32 MiB/s" {
 		t.Errorf("got %+v", c)
 	}

@@ -38,7 +38,7 @@ func (e enrolment) hasExpired(now time.Time) bool {
 }
 
 // Enrolment returns nil unless this login is setting up a second factor.
-func (v *view) Enrolment() *enrolment {
+func (v accountView) Enrolment() *enrolment {
 	all := &v.server.enrolments
 	all.mu.Lock()
 	defer all.mu.Unlock()

@@ -26,7 +26,7 @@ const (
 	restoreSelected = "restore-selected"
 )
 
-func (v *view) parseAction(form url.Values) (model.Action, error) {
+func (v submission) parseAction(form url.Values) (model.Action, error) {
 	a := model.Action{
 		Verb: model.Verb(form.Get("verb")), User: v.Session.Name, Plan: plan.ID(form.Get("plan")), Node: form.Get("node"),
 		Old: form.Get("old"), Name: strings.TrimSpace(form.Get("name")), Volume: form.Get("volume"), Typed: map[plan.DiskID]string{},
@@ -96,7 +96,7 @@ func splitRecipients(text string) (list []string) {
 
 // parseManagement reads the fields about backups, shares and machines. The place is in the page's URL, because a hidden field would change
 // the line breaks in a path, and the bytes that are not UTF-8.
-func (v *view) parseManagement(a *model.Action, form url.Values) error {
+func (v submission) parseManagement(a *model.Action, form url.Values) error {
 	text := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	a.From, a.Confirmation, a.Password = placeOf(v.Query), text("confirmation"), model.Secret(form.Get("password"))
 	a.From.Target, a.Force, a.Stop = cmp.Or(text("target"), a.From.Target), form.Has("force"), form.Has("stop")
@@ -137,7 +137,7 @@ func (v *view) parseManagement(a *model.Action, form url.Values) error {
 }
 
 // selectedPaths returns nil for a form that has no list of files. The paths are in base64, like any text that a field would change.
-func (v *view) selectedPaths(form url.Values) (paths []model.Bytes, _ error) {
+func (v submission) selectedPaths(form url.Values) (paths []model.Bytes, _ error) {
 	for _, text := range form["file"] {
 		name, err := base64.RawURLEncoding.DecodeString(text)
 		if err != nil || len(name) == 0 {

@@ -56,7 +56,7 @@ func (s *Server) changeBrowser(r *http.Request, verb model.Verb, c claims) error
 func (s *Server) remember(w http.ResponseWriter, r *http.Request, v *view) {
 	session := v.Session
 	session.Remembered, session.Life = true, model.RememberFor
-	if !v.CanRemember() && !v.Session.Remembered {
+	if !v.AccountView().CanRemember() && !v.Session.Remembered {
 		v.Error = v.language.text("remember.fixed")
 	} else if err := s.changeBrowser(r, model.RememberBrowser, session); err != nil {
 		v.Error = err.Error()
@@ -89,15 +89,17 @@ func (s *Server) renew(w http.ResponseWriter, r *http.Request, c claims) claims 
 }
 
 // CanRemember reports whether the session can be extended. A lifetime that the link's issuer has chosen cannot.
-func (v *view) CanRemember() bool { return v.Session.Life == SessionLife && !v.Session.Remembered }
+func (v accountView) CanRemember() bool {
+	return v.Session.Life == SessionLife && !v.Session.Remembered
+}
 
 // OffersToRemember reports whether the user has just logged in, and can extend the session.
-func (v *view) OffersToRemember() bool {
+func (v accountView) OffersToRemember() bool {
 	return v.CanRemember() && !v.Absent && v.server.Now().Sub(v.Session.issued()) < offerFor
 }
 
 // RememberedBrowsers lists the remembered logins that the current key has signed.
-func (v *view) RememberedBrowsers() []model.Browser {
+func (v accountView) RememberedBrowsers() []model.Browser {
 	key := v.server.key()
 	return slices.DeleteFunc(slices.Clone(v.Browsers), func(b model.Browser) bool {
 		account, _ := v.Account(b.User)

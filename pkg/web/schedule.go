@@ -25,7 +25,7 @@ func presets() []preset {
 }
 
 // parseSchedule leaves unchanged what the form does not have. A form without a target has no backups.
-func (v *view) parseSchedule(to *model.Schedule, form url.Values) error {
+func (v submission) parseSchedule(to *model.Schedule, form url.Values) error {
 	if form.Get("kind") == "preset" {
 		i := slices.IndexFunc(presets(), func(p preset) bool { return p.Name == form.Get("preset") })
 		if i < 0 {
@@ -91,7 +91,7 @@ type scheduleView struct {
 func (s scheduleView) IsSet() bool { return s.Snapshots != noRule || s.Backups != noRule }
 
 // Schedule returns the rules of the volume's page.
-func (v *view) Schedule() scheduleView {
+func (v backupsView) Schedule() scheduleView {
 	volume := v.Volume()
 	rows := slices.DeleteFunc(slices.Clone(v.Protected), func(p statusapi.Protected) bool { return !v.isAbout(p, *volume) })
 	now := model.ScheduleSettings(rows)

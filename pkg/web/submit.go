@@ -20,10 +20,10 @@ func (s *Server) submit(w http.ResponseWriter, r *http.Request, v *view) {
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
 	v.state = s.feed.latest.Load()
-	action, err := v.parseAction(r.PostForm)
+	action, err := v.submission().parseAction(r.PostForm)
 	if err == nil && action.Verb == model.GrowVolume && v.Session.Role == Admin {
 		v.state = s.feed.within(ctx, maxPageAge)
-		err = v.checkGrowth(action, r.PostForm.Get("beyond-free-space"))
+		err = v.submission().checkGrowth(action, r.PostForm.Get("beyond-free-space"))
 	}
 	var result model.Result
 	status, isOwn := http.StatusUnprocessableEntity, action.Verb.ChangesOwnLogin()
@@ -76,9 +76,9 @@ func (s *Server) act(ctx context.Context, v *view, action model.Action) model.Re
 // confirm shows the next page after a successful action.
 func (s *Server) confirm(w http.ResponseWriter, r *http.Request, v *view, action model.Action, result model.Result) {
 	if action.Verb == model.CreateVolume {
-		result.Warnings = append(result.Warnings, v.spaceWarnings(action.Size)...)
+		result.Warnings = append(result.Warnings, v.submission().spaceWarnings(action.Size)...)
 	}
-	notice, target := v.nextPage(action, result)
+	notice, target := v.submission().nextPage(action, result)
 	if action.Verb == model.CreateVolume && r.PostForm.Get("type") == forSharing {
 		notice, target = "create-volume-share", link("shares", "volume", action.Name, "name", action.Name)
 	}
@@ -95,7 +95,7 @@ func (s *Server) confirm(w http.ResponseWriter, r *http.Request, v *view, action
 }
 
 // nextPage returns the page that follows a successful action, and the key of its notice.
-func (v *view) nextPage(a model.Action, result model.Result) (notice, target string) {
+func (v submission) nextPage(a model.Action, result model.Result) (notice, target string) {
 	notice = string(a.Verb)
 	switch {
 	case result.Plan != "":
@@ -131,7 +131,7 @@ func (v *view) nextPage(a model.Action, result model.Result) (notice, target str
 }
 
 // spaceWarnings warns of a new volume that the cluster cannot fill. A cluster without any free space has its own warning.
-func (v *view) spaceWarnings(size storage.Bytes) []string {
+func (v submission) spaceWarnings(size storage.Bytes) []string {
 	if free := v.Space().Available; v.Lost == "" && v.IsCurrent(model.FromCeph) && free > 0 && size > free {
 		return []string{v.language.text("volume.beyond-space", free)}
 	}
@@ -139,7 +139,7 @@ func (v *view) spaceWarnings(size storage.Bytes) []string {
 }
 
 // checkGrowth requires a confirmation of the exact size if the cluster may be unable to fill the volume. A volume cannot shrink again.
-func (v *view) checkGrowth(a model.Action, confirmed string) error {
+func (v submission) checkGrowth(a model.Action, confirmed string) error {
 	var volume model.Volume
 	if found := v.findVolume(a.Volume); found != nil {
 		volume = *found

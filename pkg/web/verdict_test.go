@@ -18,7 +18,7 @@ func TestTheVerdictOnTheKoreanPageIsKorean(t *testing.T) {
 		o := fineCluster(t)
 		o.Verdict.Findings = []health.Finding{{Key: key, Text: "state: an english sentence", Args: health.Args{Disks: []string{"sda"}}}}
 		v := &view{state: &state{Overview: &o}, server: s.Server, language: s.languages[korean]}
-		if f := v.Findings()[0]; englishWords.MatchString(f.Question + f.Word + f.Detail) {
+		if f := v.HealthView().Findings()[0]; englishWords.MatchString(f.Question + f.Word + f.Detail) {
 			t.Errorf("%s: %+v", key, f)
 		}
 	}

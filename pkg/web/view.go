@@ -36,7 +36,7 @@ func pages() map[string]string {
 
 func pageNames() []string { return slices.Sorted(maps.Keys(pages())) }
 
-// view is the data of a template. Its methods, in the files view_*.go, derive what the pages show.
+// view is the data of a template. Its methods serve all pages, and those of the types in subjects.go derive what one subject's pages show.
 //
 // A page's template defines "live" and may define "forms". The live part is shared among users, so it may depend only on the fields of
 // regionKey. Forms with text fields belong in "forms", which is never replaced while the user types.

@@ -26,18 +26,18 @@ func (v *view) nameInLists(volume model.Volume) string {
 	return volume.Name
 }
 
-func (v *view) isAbout(p statusapi.Protected, volume model.Volume) bool {
+func (v backupsView) isAbout(p statusapi.Protected, volume model.Volume) bool {
 	return v.nameInLists(volume) == p.Volume && volume.Shared == (p.Type == "cephfs")
 }
 
 // KnowsBackups reports whether the schedules and the targets are current.
-func (v *view) KnowsBackups() bool { return v.Lost == "" && v.BackupsError == "" && !v.Absent }
+func (v backupsView) KnowsBackups() bool { return v.Lost == "" && v.BackupsError == "" && !v.Absent }
 
 // Backups lists the volumes that have a schedule or a backup, starting with the faults. On a volume's page, it lists only that volume.
-func (v *view) Backups() listOf[backupRow] {
+func (v backupsView) Backups() listOf[backupRow] {
 	var good, others []backupRow
 	of := v.Volume()
-	for _, p := range matching(v, v.Protected, func(p statusapi.Protected) string { return p.Volume }) {
+	for _, p := range matching(v.view, v.Protected, func(p statusapi.Protected) string { return p.Volume }) {
 		switch row := (backupRow{Protected: p, Badge: v.backupState(p)}); {
 		case of != nil && !v.isAbout(p, *of):
 		case row.Badge.Tone == fine:
@@ -46,7 +46,7 @@ func (v *view) Backups() listOf[backupRow] {
 			others = append(others, row)
 		}
 	}
-	list := pageOf(v, "backups", append(others, good...), listBytes/2, func(r backupRow) int {
+	list := pageOf(v.view, "backups", append(others, good...), listBytes/2, func(r backupRow) int {
 		return 600 + 4*escapedLength(r.Volume) + escapedLength(r.Error+r.TestError+r.SnapshotError+r.Warning)
 	})
 	for i, row := range list.Items {
@@ -59,7 +59,7 @@ func (v *view) Backups() listOf[backupRow] {
 }
 
 // backupState returns a badge with the key of its text.
-func (v *view) backupState(p statusapi.Protected) badge {
+func (v backupsView) backupState(p statusapi.Protected) badge {
 	switch {
 	case p.Error != "" || p.TestError != "" || p.SnapshotError != "":
 		return badge{bad, "backup.failed"}
@@ -92,7 +92,7 @@ type coverage struct {
 }
 
 // Coverage groups the volumes by their best backup. It is empty if there is no volume.
-func (v *view) Coverage() (groups []coverage) {
+func (v backupsView) Coverage() (groups []coverage) {
 	const none, manual, faulty, scheduled = 0, 1, 2, 3
 	type key struct {
 		name   string
@@ -123,7 +123,7 @@ func (v *view) Coverage() (groups []coverage) {
 	for level, name := range []string{"none", "manual", "faulty"} {
 		if list := volumes[level]; len(list) > 0 {
 			slices.SortFunc(list, func(a, b model.Volume) int { return cmp.Compare(volumeTitle(a), volumeTitle(b)) })
-			groups = append(groups, coverage{v.badge(careful, "coverage."+name+"#", len(list)), pageOf(v, name, list, 4000, volumeRowBytes)})
+			groups = append(groups, coverage{v.badge(careful, "coverage."+name+"#", len(list)), pageOf(v.view, name, list, 4000, volumeRowBytes)})
 		}
 	}
 	if n := len(volumes[scheduled]); n > 0 {
@@ -133,16 +133,16 @@ func (v *view) Coverage() (groups []coverage) {
 }
 
 // BackupList returns a page of the backups on a target.
-func (v *view) BackupList() listOf[model.Backup] {
-	list := matching(v, v.Details.Backups, func(b model.Backup) string { return b.Volume + " " + b.Time.UTC().Format(time.DateOnly) })
-	return pageOf(v, "skip", list, listBytes, func(b model.Backup) int { return 700 + escapedLength(b.Volume) })
+func (v backupsView) BackupList() listOf[model.Backup] {
+	list := matching(v.view, v.Details.Backups, func(b model.Backup) string { return b.Volume + " " + b.Time.UTC().Format(time.DateOnly) })
+	return pageOf(v.view, "skip", list, listBytes, func(b model.Backup) int { return 700 + escapedLength(b.Volume) })
 }
 
 // usbChoice is a file system that can become a target.
 type usbChoice struct{ UUID, Title string }
 
 // USBChoices lists the file systems of the USB disks that nothing uses.
-func (v *view) USBChoices() (list []usbChoice) {
+func (v backupsView) USBChoices() (list []usbChoice) {
 	for _, d := range v.Details.USBDisks {
 		for _, f := range d.Filesystems {
 			if d.InUse == "" && len(d.Targets) == 0 {
@@ -155,7 +155,7 @@ func (v *view) USBChoices() (list []usbChoice) {
 }
 
 // Mirror returns the mirror of the volume's page, or nil.
-func (v *view) Mirror() *statusapi.Mirror {
+func (v backupsView) Mirror() *statusapi.Mirror {
 	volume := v.Volume()
 	if i := slices.IndexFunc(v.Mirrors, func(m statusapi.Mirror) bool {
 		return (m.Volume == volume.Name || m.Volume == volume.Claim) && (m.Type == "cephfs") == volume.Shared

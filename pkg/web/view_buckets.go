@@ -7,21 +7,21 @@ import (
 )
 
 // StoredBuckets returns a page of the gateway's buckets.
-func (v *view) StoredBuckets() listOf[model.Bucket] {
-	return pageOf(v, "buckets", v.Details.Store.Buckets, listBytes/2, func(b model.Bucket) int {
+func (v sharesView) StoredBuckets() listOf[model.Bucket] {
+	return pageOf(v.view, "buckets", v.Details.Store.Buckets, listBytes/2, func(b model.Bucket) int {
 		return 300 + 2*escapedLength(b.Name) + escapedLength(b.Owner)
 	})
 }
 
 // BucketUsers returns a page of the gateway's users.
-func (v *view) BucketUsers() listOf[model.BucketUser] {
-	return pageOf(v, "users", v.Details.Store.Users, listBytes/2, func(u model.BucketUser) int {
+func (v sharesView) BucketUsers() listOf[model.BucketUser] {
+	return pageOf(v.view, "users", v.Details.Store.Users, listBytes/2, func(u model.BucketUser) int {
 		return 400 + 5*escapedLength(u.Name) + 40*len(u.Keys)
 	})
 }
 
 // ChosenBucketUser returns the user in the query, or nil.
-func (v *view) ChosenBucketUser() *model.BucketUser {
+func (v sharesView) ChosenBucketUser() *model.BucketUser {
 	users := v.Details.Store.Users
 	if i := slices.IndexFunc(users, func(u model.BucketUser) bool { return u.Name == v.Query.Get("user") }); i >= 0 {
 		return &users[i]

@@ -32,9 +32,9 @@ const (
 
 // OSDsHang reports whether a test write does not complete although Ceph reports no cause. Ceph then still lists frozen OSDs as up, because
 // no working OSD is left to report them.
-func (v *view) OSDsHang() bool { return v.hasFinding(health.WritesStalled) }
+func (v disksView) OSDsHang() bool { return v.hasFinding(health.WritesStalled) }
 
-func (v *view) osdCell(o model.OSD) osdCell {
+func (v disksView) osdCell(o model.OSD) osdCell {
 	cell := osdCell{OSD: o, Percent: percent(o.Used, o.Size)}
 	switch {
 	case !v.IsCurrent(model.FromCeph):
@@ -54,7 +54,7 @@ func (v *view) osdCell(o model.OSD) osdCell {
 }
 
 // Hosts lists the hosts, starting with those that have a down OSD. In a large cluster, only the host in the query shows its OSDs.
-func (v *view) Hosts() (list []hostView) {
+func (v disksView) Hosts() (list []hostView) {
 	byHost := map[string][]model.OSD{}
 	for _, o := range v.OSDs {
 		byHost[o.Host] = append(byHost[o.Host], o)
@@ -87,7 +87,7 @@ func (v *view) Hosts() (list []hostView) {
 }
 
 // MachineBadge shows the state of a machine. The supervisors report it also without a quorum.
-func (v *view) MachineBadge(state string) badge {
+func (v disksView) MachineBadge(state string) badge {
 	known, exists := map[string]badge{
 		statusapi.MachineUp:          v.badge(fine, "machine.up"),
 		statusapi.MachineDown:        v.badge(bad, "machine.down"),
@@ -109,7 +109,7 @@ func (v *view) MachineBadge(state string) badge {
 type balance struct{ Least, Mean, Most int }
 
 // Balance compares the OSDs' usage. It returns nil if fewer than two OSDs report their usage.
-func (v *view) Balance() *balance {
+func (v disksView) Balance() *balance {
 	var used, size storage.Bytes
 	var all []int
 	for _, o := range v.OSDs {
@@ -126,12 +126,12 @@ func (v *view) Balance() *balance {
 const maxDaemonsShown = 24
 
 // RunningDaemons counts the daemons that are running.
-func (v *view) RunningDaemons() int {
+func (v disksView) RunningDaemons() int {
 	return len(slices.DeleteFunc(slices.Clone(v.Daemons), func(d model.Daemon) bool { return !d.Running }))
 }
 
 // SortedDaemons lists the daemons, starting with those that are not running.
-func (v *view) SortedDaemons() listOf[model.Daemon] {
+func (v disksView) SortedDaemons() listOf[model.Daemon] {
 	running := func(d model.Daemon) bool { return d.Running }
 	stopped := func(d model.Daemon) bool { return !d.Running }
 	sorted := append(slices.DeleteFunc(slices.Clone(v.Daemons), running), slices.DeleteFunc(slices.Clone(v.Daemons), stopped)...)
@@ -139,7 +139,7 @@ func (v *view) SortedDaemons() listOf[model.Daemon] {
 }
 
 // InMaintenance lists the nodes that the coordinators or the machines' roster have in maintenance, or that wait for it.
-func (v *view) InMaintenance() []model.Maintenance {
+func (v disksView) InMaintenance() []model.Maintenance {
 	list := slices.DeleteFunc(slices.Clone(v.Maintenance), func(m model.Maintenance) bool { return m.Why == "" })
 	for _, m := range cmp.Or(v.Machines, &statusapi.Machines{}).List {
 		if (m.State == statusapi.MachineWaiting || m.State == statusapi.MachineMaintenance) &&

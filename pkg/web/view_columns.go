@@ -58,7 +58,7 @@ func largestDisk(l layout.Layout) (size storage.Bytes) {
 func sliceClass(index int) string { return "slice" + string(rune('1'+index%sliceColours)) }
 
 // columns draws a layout. A disk whose size equals scale gets the full height.
-func (v *view) columns(l layout.Layout, node agentapi.Node, scale storage.Bytes, added []string) columns {
+func (v disksView) columns(l layout.Layout, node agentapi.Node, scale storage.Bytes, added []string) columns {
 	c := columns{Layout: l, Width: max(1, len(l.Disks)) * columnPitch}
 	top := func(size storage.Bytes) int {
 		return columnsTop + columnsHeight - int(columnsHeight*float64(size)/float64(max(scale, 1))+0.5)

@@ -33,12 +33,12 @@ func diskTitle(d agentapi.Disk) string {
 	return cmp.Or(d.Label, d.Serial, string(d.ID), d.Path, d.Device)
 }
 
-func (v *view) hasDownOSD(d agentapi.Disk) bool {
+func (v disksView) hasDownOSD(d agentapi.Disk) bool {
 	return len(d.OSDs) > 0 && v.IsCurrent(model.FromCeph) &&
 		slices.ContainsFunc(v.OSDs, func(o model.OSD) bool { return !o.Up && slices.Contains(d.OSDs, o.ID) })
 }
 
-func (v *view) diskTone(n agentapi.Node, d agentapi.Disk) (tone, key string) {
+func (v disksView) diskTone(n agentapi.Node, d agentapi.Disk) (tone, key string) {
 	switch {
 	case !n.SilentSince.IsZero():
 		return unknown, "disk.unknown"
@@ -62,7 +62,7 @@ func (v *view) diskTone(n agentapi.Node, d agentapi.Disk) (tone, key string) {
 	return unknown, "disk.no-smart"
 }
 
-func (v *view) diskView(n agentapi.Node, d agentapi.Disk) diskView {
+func (v disksView) diskView(n agentapi.Node, d agentapi.Disk) diskView {
 	shown := diskView{Disk: d, badge: v.badge(v.diskTone(n, d)), Node: n.Name, Title: diskTitle(d)}
 	switch {
 	case d.Stack != "":
@@ -98,7 +98,7 @@ const (
 )
 
 // Chassis returns the node in the query, or else all nodes.
-func (v *view) Chassis() (list []chassis) {
+func (v disksView) Chassis() (list []chassis) {
 	opened, total, budget := v.Query.Get("node"), 0, maxCollapsedBays
 	for _, n := range v.Nodes {
 		total += len(n.Disks)
@@ -138,7 +138,7 @@ type diskPage struct {
 }
 
 // Disk returns the disk in the query, or nil.
-func (v *view) Disk() *diskPage {
+func (v disksView) Disk() *diskPage {
 	n, _ := v.Node(v.Query.Get("node"))
 	id := v.Query.Get("id")
 	i := slices.IndexFunc(n.Disks, func(d agentapi.Disk) bool { return id != "" && cmp.Or(string(d.ID), d.Device) == id })
@@ -153,25 +153,25 @@ func (v *view) Disk() *diskPage {
 	}
 	for _, p := range v.Plans {
 		if !p.Over && p.Node == n.Name && v.concernsDisk(p, page.Disk) {
-			page.Plans.Items = append(page.Plans.Items, v.planView(p))
+			page.Plans.Items = append(page.Plans.Items, v.PlansView().planView(p))
 		}
 	}
 	return page
 }
 
 // concernsDisk reports whether a plan adds or removes a disk, or replaces its OSD.
-func (v *view) concernsDisk(p agentapi.PlanReport, d agentapi.Disk) bool {
+func (v disksView) concernsDisk(p agentapi.PlanReport, d agentapi.Disk) bool {
 	return slices.ContainsFunc(d.OSDs, func(id int) bool { return p.Subject == fmt.Sprint("osd ", id) }) ||
 		slices.ContainsFunc(v.Stakes(p), func(s model.Stake) bool { return string(s.ID) == string(d.ID) })
 }
 
 // CanReplace reports whether the page has a form that replaces the disk.
-func (v *view) CanReplace(d diskView) bool {
+func (v disksView) CanReplace(d diskView) bool {
 	return v.CanChange() && (d.Stack != "" || len(d.OSDs) == 1 && v.Namespace == "")
 }
 
 // RecoveryPercent returns the part of the data that has all its copies in place.
-func (v *view) RecoveryPercent() int { return 100 * v.Recovery.Clean / max(1, v.Recovery.PGs) }
+func (v disksView) RecoveryPercent() int { return 100 * v.Recovery.Clean / max(1, v.Recovery.PGs) }
 
 // Shown returns the disk as its bay shows it.
 func (p *diskPage) Shown() diskView { return p.diskView }

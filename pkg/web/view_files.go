@@ -12,7 +12,7 @@ import (
 )
 
 // FileLink returns the URL of a page for a path in the snapshot or backup of the query.
-func (v *view) FileLink(page string, name model.Bytes) string {
+func (v filesView) FileLink(page string, name model.Bytes) string {
 	from := placeOf(v.Query)
 	return link(page, "snapshot", from.Snapshot, "target", from.Target, "backup", from.Backup, "path", name)
 }
@@ -26,13 +26,13 @@ type fileRow struct {
 func (r fileRow) Field() string { return base64.RawURLEncoding.EncodeToString([]byte(r.Path)) }
 
 // IsSelected reports whether a refused form had a row.
-func (v *view) IsSelected(r fileRow) bool { return slices.Contains(v.Form["file"], r.Field()) }
+func (v filesView) IsSelected(r fileRow) bool { return slices.Contains(v.Form["file"], r.Field()) }
 
 // sortHeading is a heading that sorts the files.
 type sortHeading struct{ Label, URL, Sort string }
 
 // FileColumn returns a heading. A click on the present order reverses it.
-func (v *view) FileColumn(name, label string) sortHeading {
+func (v filesView) FileColumn(name, label string) sortHeading {
 	query, c := maps.Clone(v.Query), sortHeading{Label: label}
 	query.Del("after")
 	query.Set("order", name)
@@ -54,7 +54,7 @@ type versionRow struct {
 }
 
 // VersionRows lists the versions of a path.
-func (v *view) VersionRows() (list listOf[versionRow]) {
+func (v filesView) VersionRows() (list listOf[versionRow]) {
 	all := v.Details.Versions.List
 	for i, one := range all {
 		row := versionRow{Version: one}
@@ -71,7 +71,7 @@ func (v *view) VersionRows() (list listOf[versionRow]) {
 }
 
 // FileRows lists as many entries as fit into the page.
-func (v *view) FileRows() (list listOf[fileRow]) {
+func (v filesView) FileRows() (list listOf[fileRow]) {
 	all := v.Details.Files
 	var rows []fileRow
 	for _, f := range all.Entries {
@@ -87,7 +87,7 @@ func (v *view) FileRows() (list listOf[fileRow]) {
 }
 
 // Parents returns the nearest directories above the path that the page shows, without the root.
-func (v *view) Parents() (rows []fileRow) {
+func (v filesView) Parents() (rows []fileRow) {
 	of := v.Details.Files.Of
 	for name, shown := path.Dir(string(of.Path)), path.Dir(of.Shown); len(name) > 1; name, shown = path.Dir(name), path.Dir(shown) {
 		rows = append(rows, fileRow{Name: path.Base(shown), URL: v.FileLink("files", model.Bytes(name))})
@@ -98,14 +98,14 @@ func (v *view) Parents() (rows []fileRow) {
 }
 
 // OffersWholeRestore reports whether the page shows the top of a backup or snapshot. A snapshot need not have files to be restored.
-func (v *view) OffersWholeRestore() bool {
+func (v filesView) OffersWholeRestore() bool {
 	from := placeOf(v.Query)
 	exists := slices.ContainsFunc(v.Storage.Snapshots, func(s model.Snapshot) bool { return s.ID == from.Snapshot })
 	return v.CanManage() && len(from.Path) <= 1 && (exists || v.Details.Files != nil)
 }
 
 // VolumeChoices lists the volumes for a menu, starting with the one of a name or ID.
-func (v *view) VolumeChoices(first string, shareable bool) []model.Volume {
+func (v filesView) VolumeChoices(first string, shareable bool) []model.Volume {
 	shared := map[string]bool{}
 	for _, s := range v.Storage.Shares {
 		shared[s.Volume] = true

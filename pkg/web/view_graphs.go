@@ -30,10 +30,10 @@ type series struct {
 }
 
 // Period returns the graphs' period.
-func (v *view) Period() string { return cmp.Or(v.Query.Get("period"), "hour") }
+func (v healthView) Period() string { return cmp.Or(v.Query.Get("period"), "hour") }
 
 // Charts returns nothing if the period has no measurement.
-func (v *view) Charts() []chart {
+func (v healthView) Charts() []chart {
 	i := slices.IndexFunc(v.Details.Graphs, func(g model.Graph) bool { return g.Period == v.Period() && len(g.Points) > 0 })
 	if i < 0 {
 		return nil
@@ -58,7 +58,7 @@ func (v *view) Charts() []chart {
 }
 
 // timeAxis labels the axis with round ages, which need no time zone.
-func (v *view) timeAxis(span time.Duration) (labels []string, grid string) {
+func (v healthView) timeAxis(span time.Duration) (labels []string, grid string) {
 	unit, key, parts := time.Minute, "graph.minutes", 4
 	switch {
 	case span > 48*time.Hour:

@@ -27,7 +27,7 @@ func (v *view) badge(tone, key string, args ...any) badge {
 
 // Headline returns the overall state. It is never better than the cluster's health, and is never good while a source of
 // health checks is outdated.
-func (v *view) Headline() badge {
+func (v healthView) Headline() badge {
 	switch {
 	case v.Absent:
 		return v.badge(unknown, "headline.absent")
@@ -42,7 +42,7 @@ func (v *view) Headline() badge {
 	case !v.KnowsAllDisks():
 		return v.badge(unknown, "headline.partly")
 	case slices.ContainsFunc(v.Verdict.Findings, func(f health.Finding) bool { return toneOfFinding(f.Key) == careful }),
-		slices.ContainsFunc(v.Stacks(), func(s stackView) bool { return s.Survives == 0 }):
+		slices.ContainsFunc(v.VolumesView().Stacks(), func(s stackView) bool { return s.Survives == 0 }):
 		return v.badge(careful, "headline.risk")
 	}
 	return v.badge(fine, "headline.fine")
@@ -53,12 +53,12 @@ func (v *view) hasFinding(key health.Key) bool {
 }
 
 // IsEmpty reports whether a cluster without faults has neither pools nor stacks.
-func (v *view) IsEmpty() bool {
-	return v.Health == health.OK && v.hasFinding(health.DataNone) && v.KnowsAllDisks() && len(v.Stacks()) == 0
+func (v healthView) IsEmpty() bool {
+	return v.Health == health.OK && v.hasFinding(health.DataNone) && v.KnowsAllDisks() && len(v.VolumesView().Stacks()) == 0
 }
 
 // Causes returns the titles of up to three of the most severe problems. The start page shows them under its health headline.
-func (v *view) Causes() string {
+func (v healthView) Causes() string {
 	var titles []string
 	for _, p := range v.Problems().Items {
 		if p.Tone != neutral && len(titles) < 3 && !slices.Contains(titles, p.Word) {
@@ -71,7 +71,7 @@ func (v *view) Causes() string {
 func (v *view) IsCurrent(kind model.SourceKind) bool { return v.Source(kind).Current() }
 
 // Outdated lists the sources whose data is missing or old. If the backend does not respond, a separate banner replaces the list.
-func (v *view) Outdated() []model.Source {
+func (v healthView) Outdated() []model.Source {
 	if v.Lost != "" {
 		return nil
 	}
@@ -101,7 +101,7 @@ func toneOfFinding(key health.Key) string {
 
 // detail describes a finding in the user's language. If the finding's arguments do not explain it, an English page shows the sentence
 // from the status, and a page in another language shows a general description.
-func (v *view) detail(f health.Finding) (text, language string) {
+func (v healthView) detail(f health.Finding) (text, language string) {
 	t, a := v.language.text, f.Args
 	var parts []string
 	add := func(applies bool, key string, args ...any) {
@@ -137,7 +137,7 @@ func (v *view) detail(f health.Finding) (text, language string) {
 }
 
 // Findings translates the verdict's findings, looking up each by its key.
-func (v *view) Findings() (list []finding) {
+func (v healthView) Findings() (list []finding) {
 	for _, f := range v.Verdict.Findings {
 		question, _, _ := strings.Cut(string(f.Key), "-")
 		if f.Key == health.RaiseCopies {

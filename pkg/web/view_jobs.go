@@ -26,7 +26,7 @@ const (
 )
 
 // JobRows lists the jobs. Only the page Backups has the earlier ones, unless they were interrupted.
-func (v *view) JobRows() (rows jobRows) {
+func (v filesView) JobRows() (rows jobRows) {
 	ended, volume := 0, v.Volume()
 	for i, j := range v.Jobs {
 		if v.Page == "volume" && (volume == nil || !concerns(j, *volume)) || v.Page == "buckets" && j.Verb != model.DeleteBucket {
@@ -45,7 +45,7 @@ func (v *view) JobRows() (rows jobRows) {
 	return rows
 }
 
-func (v *view) jobRow(j model.Job) jobRow {
+func (v filesView) jobRow(j model.Job) jobRow {
 	row := jobRow{Job: j, Badge: v.badge(v.jobState(j)), Name: j.Title, Language: english}
 	row.Error, row.Next = v.language.separateSteps(j.Error, j.Steps)
 	if j.Destroys {
@@ -79,7 +79,7 @@ func (v *view) jobRow(j model.Job) jobRow {
 	return row
 }
 
-func (v *view) jobState(j model.Job) (tone, key string) {
+func (v filesView) jobState(j model.Job) (tone, key string) {
 	switch {
 	case j.Finished.IsZero() && v.Lost != "":
 		return unknown, "state.unknown"

@@ -70,14 +70,14 @@ func matching[T any](v *view, all []T, text func(T) string) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !strings.Contains(strings.ToLower(text(item)), search) })
 }
 
-func (v *view) RecentEvents() []model.Event { return firstOf(v.Events, 5).Items }
+func (v healthView) RecentEvents() []model.Event { return firstOf(v.Events, 5).Items }
 
-func (v *view) FilteredEvents() listOf[model.Event] {
+func (v healthView) FilteredEvents() listOf[model.Event] {
 	kind := v.Query.Get("kind")
 	events := slices.DeleteFunc(slices.Clone(v.Events), func(e model.Event) bool {
 		return kind != "" && (kind == "health") != (e.Code != "")
 	})
-	return firstOf(matching(v, events, func(e model.Event) string {
+	return firstOf(matching(v.view, events, func(e model.Event) string {
 		return e.Who + " " + e.Code + " " + e.Text + " " + v.CodeTitle(e.Code)
 	}), maxRows)
 }

@@ -6,14 +6,14 @@ import (
 )
 
 // LogLines lists as many lines as fit into the page.
-func (v *view) LogLines() listOf[string] {
+func (v healthView) LogLines() listOf[string] {
 	list := fitting(v.Details.Log.Lines, listBytes, func(line string) int { return 10 + escapedLength(line) })
 	list.More += v.Details.Log.More
 	return list
 }
 
 // LogNames lists the shown log, and the others whose names contain the query's text.
-func (v *view) LogNames() listOf[string] {
+func (v healthView) LogNames() listOf[string] {
 	others := slices.DeleteFunc(slices.Clone(v.Details.Log.Names), func(name string) bool {
 		return name == v.Details.Log.Name || !strings.Contains(name, strings.TrimSpace(v.Query.Get("logs")))
 	})

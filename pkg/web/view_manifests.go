@@ -11,13 +11,13 @@ import (
 )
 
 // exampleClaim returns the claim of the volume's page, or an example.
-func (v *view) exampleClaim() (namespace, name string) {
+func (v volumesView) exampleClaim() (namespace, name string) {
 	namespace, name, _ = strings.Cut(cmp.Or(cmp.Or(v.Volume(), &model.Volume{}).Claim, "default/data"), "/")
 	return namespace, name
 }
 
 // Manifest returns a Share, a VolumeProtection or a VolumeRestore for the user to adapt.
-func (v *view) Manifest(kind string) string {
+func (v volumesView) Manifest(kind string) string {
 	namespace, claim := v.exampleClaim()
 	const repository = "  repository: {secretName: restic}"
 	spec := map[string]string{
@@ -31,14 +31,14 @@ func (v *view) Manifest(kind string) string {
 }
 
 // ClaimCommand returns the kubectl command that expands a volume's claim.
-func (v *view) ClaimCommand(volume model.Volume) string {
+func (v volumesView) ClaimCommand(volume model.Volume) string {
 	namespace, name, _ := strings.Cut(volume.Claim, "/")
 	patch := fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":"%dGi"}}}}`, (2*volume.Size+storage.GiB-1)/storage.GiB)
 	return "kubectl " + shell.Join("-n", namespace, "patch", "pvc", name, "-p", patch)
 }
 
 // ClaimManifest returns a PersistentVolumeClaim for the user to adapt.
-func (v *view) ClaimManifest() string {
+func (v volumesView) ClaimManifest() string {
 	class := "holdfast-rbd"
 	if len(v.Storage.Classes) > 0 {
 		class = v.Storage.Classes[0]

@@ -21,7 +21,7 @@ type mirrorRow struct {
 func (r mirrorRow) IsCopy() bool { return r.Role == statusapi.MirrorCopy }
 
 // Peers lists the mirrors by peer. A removed peer has no link.
-func (v *view) Peers() (list []mirrorPeer) {
+func (v backupsView) Peers() (list []mirrorPeer) {
 	for _, p := range v.MirrorPeers {
 		list = append(list, mirrorPeer{MirrorPeer: p})
 	}
@@ -35,7 +35,7 @@ func (v *view) Peers() (list []mirrorPeer) {
 	return list
 }
 
-func (v *view) mirrorState(m statusapi.Mirror) (tone, key string) {
+func (v backupsView) mirrorState(m statusapi.Mirror) (tone, key string) {
 	switch {
 	case v.Lost != "":
 		return unknown, "state.unknown"

@@ -27,13 +27,13 @@ type planView struct {
 	view             *view
 }
 
-func (v *view) planView(p agentapi.PlanReport) planView {
+func (v plansView) planView(p agentapi.PlanReport) planView {
 	tone := map[executor.Phase]string{
 		executor.Proposed: careful, executor.Waiting: busy, executor.Running: busy, executor.Held: careful, executor.Failed: bad,
 		executor.Succeeded: fine,
 	}[p.Phase]
 	shown := planView{
-		PlanReport: p, badge: badge{cmp.Or(tone, neutral), v.language.textOr("phase."+string(p.Phase), string(p.Phase))}, view: v,
+		PlanReport: p, badge: badge{cmp.Or(tone, neutral), v.language.textOr("phase."+string(p.Phase), string(p.Phase))}, view: v.view,
 	}
 	source := model.FromCoordinators
 	if p.Local {
@@ -144,7 +144,7 @@ func (p planView) AtStake() (list []stakeView) {
 		if s.Disk.ID == "" {
 			s.Disk.ID = storage.DiskID(s.ID)
 		}
-		list = append(list, stakeView{s, p.view.diskView(node, s.Disk), typedPrefix + string(s.ID)})
+		list = append(list, stakeView{s, p.view.DisksView().diskView(node, s.Disk), typedPrefix + string(s.ID)})
 	}
 	return list
 }
@@ -174,14 +174,14 @@ func (p planView) Comparison() *comparison {
 	for _, id := range p.Body.Of(plan.Take) {
 		added = append(added, string(id))
 	}
-	return p.view.compare(before, after.Layout, node, added)
+	return p.view.PlansView().compare(before, after.Layout, node, added)
 }
 
-func (v *view) compare(before, after layout.Layout, node agentapi.Node, added []string) *comparison {
+func (v plansView) compare(before, after layout.Layout, node agentapi.Node, added []string) *comparison {
 	scale := max(largestDisk(before), largestDisk(after))
-	c := &comparison{After: v.columns(after, node, scale, added)}
+	c := &comparison{After: v.DisksView().columns(after, node, scale, added)}
 	if len(before.Disks) > 0 {
-		c.Before = new(v.columns(before, node, scale, nil))
+		c.Before = new(v.DisksView().columns(before, node, scale, nil))
 	}
 	return c
 }
@@ -203,7 +203,7 @@ func (p planView) CapacityBars() []bar {
 	return []bar{one("before", p.Body.Before), one("after", p.Body.After)}
 }
 
-func (v *view) plansWhere(is func(agentapi.PlanReport) bool, limit int) (list listOf[planView]) {
+func (v plansView) plansWhere(is func(agentapi.PlanReport) bool, limit int) (list listOf[planView]) {
 	first := firstOf(slices.DeleteFunc(slices.Clone(v.Plans), func(p agentapi.PlanReport) bool { return !is(p) }), limit)
 	for _, p := range first.Items {
 		list.Items = append(list.Items, v.planView(p))
@@ -212,16 +212,16 @@ func (v *view) plansWhere(is func(agentapi.PlanReport) bool, limit int) (list li
 	return list
 }
 
-func (v *view) OpenPlans(limit int) listOf[planView] {
+func (v plansView) OpenPlans(limit int) listOf[planView] {
 	return v.plansWhere(func(p agentapi.PlanReport) bool { return !p.Over }, limit)
 }
 
-func (v *view) FinishedPlans() listOf[planView] {
+func (v plansView) FinishedPlans() listOf[planView] {
 	return v.plansWhere(func(p agentapi.PlanReport) bool { return p.Over }, maxRows/5)
 }
 
 // ThePlan returns the plan in the query, or nil.
-func (v *view) ThePlan() *planView {
+func (v plansView) ThePlan() *planView {
 	if p, exists := v.Plan(plan.ID(v.Query.Get("id"))); exists {
 		return new(v.planView(p))
 	}

@@ -29,7 +29,7 @@ func severityRank(severity health.Level) int {
 }
 
 // Problems returns the most severe checks, and how many it left out.
-func (v *view) Problems() listOf[problem] {
+func (v healthView) Problems() listOf[problem] {
 	checks := slices.Clone(v.Checks)
 	slices.SortStableFunc(checks, func(a, b health.Check) int { return cmp.Compare(severityRank(a.Severity), severityRank(b.Severity)) })
 	limit := maxProblemsShown
@@ -44,7 +44,7 @@ func (v *view) Problems() listOf[problem] {
 	return list
 }
 
-func (v *view) problem(c health.Check) problem {
+func (v healthView) problem(c health.Check) problem {
 	tone := []string{unknown, bad, careful, careful, neutral}[severityRank(c.Severity)+1]
 	p := problem{Check: c, badge: badge{tone, v.CodeTitle(c.Code)}, Advice: v.language.textOr("advice."+c.Code, ""), Disks: v.disksOf(c)}
 	if i := slices.IndexFunc(v.Events, func(e model.Event) bool { return e.Code == c.Code }); i >= 0 {
@@ -65,7 +65,7 @@ func (v *view) problem(c health.Check) problem {
 		if d.ID != "" {
 			p.Message = strings.ReplaceAll(p.Message, string(d.ID), d.Title)
 		}
-		if v.CanReplace(d) && (d.Dead || d.Missing || d.Health == smart.Failing) && c.Code != string(codes.OSDDown) {
+		if v.DisksView().CanReplace(d) && (d.Dead || d.Missing || d.Health == smart.Failing) && c.Code != string(codes.OSDDown) {
 			p.Action = "" // it has the commands for what the disk's button does
 		}
 	}
@@ -73,15 +73,15 @@ func (v *view) problem(c health.Check) problem {
 }
 
 // disksOf returns up to three disks that a check is about.
-func (v *view) disksOf(c health.Check) (list []diskView) {
+func (v healthView) disksOf(c health.Check) (list []diskView) {
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
 			named := d.ID != "" && strings.Contains(c.Message, string(d.ID)) || len(d.Serial) > 4 && strings.Contains(c.Message, d.Serial)
 			needsSpace := c.Code == string(codes.PoolFull) || c.Code == string(codes.PoolNearFull)
 			isDead := c.Code == string(codes.OSDDiskDead) && (d.Dead || d.Missing) &&
 				slices.ContainsFunc(d.OSDs, func(id int) bool { return strings.HasPrefix(c.Message, fmt.Sprintf("osd.%d ", id)) })
-			if named || isDead || c.Code == string(codes.OSDDown) && v.hasDownOSD(d) || needsSpace && d.Free() {
-				if list = append(list, v.diskView(n, d)); len(list) == 3 {
+			if named || isDead || c.Code == string(codes.OSDDown) && v.DisksView().hasDownOSD(d) || needsSpace && d.Free() {
+				if list = append(list, v.DisksView().diskView(n, d)); len(list) == 3 {
 					return list
 				}
 			}
@@ -90,12 +90,12 @@ func (v *view) disksOf(c health.Check) (list []diskView) {
 	return list
 }
 
-func (v *view) CodeTitle(code string) string { return v.language.textOr("code."+code, code) }
+func (v healthView) CodeTitle(code string) string { return v.language.textOr("code."+code, code) }
 
-func (v *view) Codes() []codes.Code { return codes.All() }
+func (v healthView) Codes() []codes.Code { return codes.All() }
 
 // Explanation returns the text of the code in the query, or nil.
-func (v *view) Explanation() *codes.Text {
+func (v healthView) Explanation() *codes.Text {
 	if text, exists := codes.Explain(codes.Code(v.Query.Get("code"))); exists {
 		return &text
 	}

@@ -16,7 +16,7 @@ type certificateView struct {
 }
 
 // Certificate describes the page's certificate. It returns nil if the page has no TLS.
-func (v *view) Certificate() *certificateView {
+func (v accountView) Certificate() *certificateView {
 	if v.server.Certificate == nil {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (v *view) Certificate() *certificateView {
 }
 
 // SessionEnds returns when the user must log in again.
-func (v *view) SessionEnds() time.Time { return v.Session.issued().Add(v.Session.Life) }
+func (v accountView) SessionEnds() time.Time { return v.Session.issued().Add(v.Session.Life) }
 
 // NoServer returns the settings of a new target.
-func (*view) NoServer() model.Server { return model.Server{} }
+func (*accountView) NoServer() model.Server { return model.Server{} }

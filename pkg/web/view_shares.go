@@ -16,12 +16,12 @@ type shareRow struct {
 }
 
 // KnowsShares reports whether the list of shares is current.
-func (v *view) KnowsShares() bool {
+func (v sharesView) KnowsShares() bool {
 	return v.IsCurrent(model.FromVolumes) && v.Storage.SharesError == ""
 }
 
 // Shares lists the shares. On the page of a volume or of a share, it lists only their own.
-func (v *view) Shares() listOf[shareRow] {
+func (v sharesView) Shares() listOf[shareRow] {
 	var rows []shareRow
 	of := v.Volume()
 	for _, s := range v.Storage.Shares {
@@ -35,7 +35,7 @@ func (v *view) Shares() listOf[shareRow] {
 		}
 		rows = append(rows, shown)
 	}
-	return pageOf(v, "shares", rows, listBytes/2, func(r shareRow) int { return 300 + 4*len(r.Title()) + escapedLength(r.Access()+r.Reason) })
+	return pageOf(v.view, "shares", rows, listBytes/2, func(r shareRow) int { return 300 + 4*len(r.Title()) + escapedLength(r.Access()+r.Reason) })
 }
 
 // shareSettings has the values of a share's forms.
@@ -46,7 +46,7 @@ type shareSettings struct {
 }
 
 // ShareSettings proposes that the only user may write to a new share.
-func (v *view) ShareSettings() (s shareSettings) {
+func (v sharesView) ShareSettings() (s shareSettings) {
 	if users := v.Details.ShareUsers; v.Page == "shares" && len(users) == 1 {
 		s.proposed = users[0].Name
 	}
@@ -59,7 +59,7 @@ func (v *view) ShareSettings() (s shareSettings) {
 }
 
 // SettingsOf describes a protocol of the share's page.
-func (v *view) SettingsOf(protocol string) model.Settings {
+func (v sharesView) SettingsOf(protocol string) model.Settings {
 	var endpoints []shareapi.Endpoint
 	for _, row := range v.Shares().Items {
 		endpoints = append(endpoints, row.Endpoint)
@@ -68,12 +68,12 @@ func (v *view) SettingsOf(protocol string) model.Settings {
 }
 
 // GroupSettings describes a group of the page Shares.
-func (v *view) GroupSettings(name string) model.Settings {
+func (v sharesView) GroupSettings(name string) model.Settings {
 	return model.GroupSettings(v.Details.ShareGroups, name)
 }
 
 // ShareGrantees returns the groups with their mark, and the users.
-func (v *view) ShareGrantees() (names []string) {
+func (v sharesView) ShareGrantees() (names []string) {
 	for _, g := range v.Details.ShareGroups {
 		names = append(names, share.GroupMark+g.Name)
 	}
@@ -84,7 +84,7 @@ func (v *view) ShareGrantees() (names []string) {
 }
 
 // MemberFields returns a checkbox for each user, whose name is its label.
-func (v *view) MemberFields(f form, members []string) (list []field) {
+func (v sharesView) MemberFields(f form, members []string) (list []field) {
 	for _, u := range v.Details.ShareUsers {
 		list = append(list, f.Checkbox(userPrefix+u.Name, u.Name, slices.Contains(members, u.Name)))
 	}
@@ -110,7 +110,7 @@ func (s shareSettings) Networks() string {
 }
 
 // LinkToShared returns the URL of a share's volume.
-func (v *view) LinkToShared(name string) string {
+func (v sharesView) LinkToShared(name string) string {
 	for _, x := range v.Storage.Volumes {
 		if x.Shared && v.nameInLists(x) == name {
 			return link("volume", "id", x.LinkID())

@@ -43,7 +43,7 @@ func newBar(title string, parts ...barPart) bar {
 }
 
 // SpaceBar returns a bar that divides the raw capacity into its parts. The bar's mark shows the size that the volumes may grow to.
-func (v *view) SpaceBar() bar {
+func (v volumesView) SpaceBar() bar {
 	s, t := v.Space(), v.language.text
 	b := newBar(t("space.picture", s.Stored, s.Available),
 		barPart{Class: "stored", Name: t("space.stored"), Size: s.Stored},
@@ -55,13 +55,13 @@ func (v *view) SpaceBar() bar {
 }
 
 // Usable returns the total amount of data that the cluster can store.
-func (v *view) Usable() storage.Bytes {
+func (v volumesView) Usable() storage.Bytes {
 	s := v.Space()
 	return s.Stored + s.Available
 }
 
 // Overcommitted reports whether the volumes cannot all be filled.
-func (v *view) Overcommitted() bool { return v.Space().Promised > v.Usable() }
+func (v volumesView) Overcommitted() bool { return v.Space().Promised > v.Usable() }
 
 type poolView struct {
 	model.Pool
@@ -70,7 +70,7 @@ type poolView struct {
 }
 
 // DataPools returns the pools with users' data.
-func (v *view) DataPools() (list []poolView) {
+func (v volumesView) DataPools() (list []poolView) {
 	for _, p := range v.Pools {
 		if p.Internal() {
 			continue
@@ -98,13 +98,13 @@ type stackView struct {
 }
 
 func (s stackView) Picture() columns {
-	return s.view.columns(s.Layout, s.host, largestDisk(s.Layout), nil)
+	return s.view.DisksView().columns(s.Layout, s.host, largestDisk(s.Layout), nil)
 }
 
-func (v *view) Stacks() (list []stackView) {
+func (v volumesView) Stacks() (list []stackView) {
 	for _, n := range v.Nodes {
 		for _, s := range n.Stacks {
-			shown := stackView{Stack: s, Node: n.Name, host: n, view: v}
+			shown := stackView{Stack: s, Node: n.Name, host: n, view: v.view}
 			changing := slices.ContainsFunc(v.Plans, func(p agentapi.PlanReport) bool { return p.ID == s.Plan && p.Phase.Moves() })
 			switch {
 			case !n.SilentSince.IsZero():
@@ -133,12 +133,12 @@ func (v *view) Stacks() (list []stackView) {
 func volumeTitle(v model.Volume) string { return cmp.Or(v.Claim, v.Name) }
 
 // Volumes lists the volumes, starting with those that have a fault.
-func (v *view) Volumes() listOf[model.Volume] {
-	list := slices.Clone(matching(v, v.Storage.Volumes, func(x model.Volume) string { return x.Claim + " " + x.Name }))
+func (v volumesView) Volumes() listOf[model.Volume] {
+	list := slices.Clone(matching(v.view, v.Storage.Volumes, func(x model.Volume) string { return x.Claim + " " + x.Name }))
 	slices.SortFunc(list, func(a, b model.Volume) int {
 		return cmp.Or(cmp.Compare(min(len(b.Fault), 1), min(len(a.Fault), 1)), cmp.Compare(volumeTitle(a), volumeTitle(b)))
 	})
-	return pageOf(v, "volumes", list, listBytes/2, volumeRowBytes)
+	return pageOf(v.view, "volumes", list, listBytes/2, volumeRowBytes)
 }
 
 func volumeRowBytes(x model.Volume) int {
@@ -156,7 +156,7 @@ func (v *view) findVolume(id string) *model.Volume {
 }
 
 // UnitOf returns the unit in which the page shows a size, limited to the units of the forms.
-func (*view) UnitOf(size storage.Bytes) string {
+func (*volumesView) UnitOf(size storage.Bytes) string {
 	switch {
 	case size < storage.GiB:
 		return "MiB"
@@ -167,8 +167,8 @@ func (*view) UnitOf(size storage.Bytes) string {
 }
 
 // Snapshots lists the newest snapshots first, and those of backups last. On a volume's page, it lists only that volume's.
-func (v *view) Snapshots() listOf[model.Snapshot] {
-	list := slices.Clone(matching(v, v.Storage.Snapshots, func(s model.Snapshot) string { return s.Name + " " + s.Volume + s.FormerVolume }))
+func (v volumesView) Snapshots() listOf[model.Snapshot] {
+	list := slices.Clone(matching(v.view, v.Storage.Snapshots, func(s model.Snapshot) string { return s.Name + " " + s.Volume + s.FormerVolume }))
 	if of := v.Volume(); of != nil {
 		list = slices.DeleteFunc(list, func(s model.Snapshot) bool {
 			return s.Volume != of.Name && s.Volume != volumeTitle(*of) || s.ID != "" && s.Shared != of.Shared
@@ -178,7 +178,7 @@ func (v *view) Snapshots() listOf[model.Snapshot] {
 	slices.SortStableFunc(list, func(a, b model.Snapshot) int {
 		return cmp.Or(rank[a.ForBackups]-rank[b.ForBackups], b.Created.Compare(a.Created))
 	})
-	return pageOf(v, "snapshots", list, listBytes/2, func(s model.Snapshot) int {
+	return pageOf(v.view, "snapshots", list, listBytes/2, func(s model.Snapshot) int {
 		return max(listBytes/2/maxSnapshotRows, 350+100*rank[s.ForBackups]+3*len(url.QueryEscape(s.ID))+escapedLength(s.Name+s.Volume+s.FormerVolume))
 	})
 }
@@ -186,7 +186,7 @@ func (v *view) Snapshots() listOf[model.Snapshot] {
 const maxSnapshotRows = 15
 
 // Tabs lists the parts of a volume's page.
-func (v *view) Tabs() []string {
+func (v volumesView) Tabs() []string {
 	if v.Namespace != "" || !v.CanManage() {
 		return []string{"snapshots", "backups", "manage"}
 	}
@@ -194,7 +194,7 @@ func (v *view) Tabs() []string {
 }
 
 // Tab returns the chosen part.
-func (v *view) Tab() string {
+func (v volumesView) Tab() string {
 	if tab := v.Query.Get("tab"); slices.Contains(v.Tabs(), tab) {
 		return tab
 	}
@@ -202,7 +202,7 @@ func (v *view) Tab() string {
 }
 
 // InTab returns the class of a part's cards. The other parts are hidden on the screen, but printed.
-func (v *view) InTab(name string) string {
+func (v volumesView) InTab(name string) string {
 	if name == v.Tab() {
 		return ""
 	}
@@ -210,9 +210,9 @@ func (v *view) InTab(name string) string {
 }
 
 // ProtectionBadge summarizes the backups of the volume's page by their worst state.
-func (v *view) ProtectionBadge() badge {
-	rows := v.Backups().Items
-	if !v.KnowsBackups() {
+func (v volumesView) ProtectionBadge() badge {
+	rows := v.BackupsView().Backups().Items
+	if !v.BackupsView().KnowsBackups() {
 		return v.badge(unknown, "state.unknown")
 	}
 	if i := slices.IndexFunc(rows, func(r backupRow) bool { return cmp.Or(r.Backups, noRule) != noRule }); i >= 0 {
@@ -224,12 +224,12 @@ func (v *view) ProtectionBadge() badge {
 	return v.badge(careful, "backup.missing")
 }
 
-func (v *view) Buckets() listOf[model.Bucket] {
-	return firstOf(matching(v, v.Storage.Buckets, func(b model.Bucket) string { return b.Name }), maxRows/2)
+func (v volumesView) Buckets() listOf[model.Bucket] {
+	return firstOf(matching(v.view, v.Storage.Buckets, func(b model.Bucket) string { return b.Name }), maxRows/2)
 }
 
 // CommandLine returns a `holdfast` command for the user to copy.
-func (v *view) CommandLine(words ...any) string {
+func (v volumesView) CommandLine(words ...any) string {
 	var line []string
 	for _, w := range words {
 		line = append(line, fmt.Sprint(w))

@@ -53,7 +53,7 @@ func disksOf(sizes []storage.Bytes, first int) (disks []layout.Disk) {
 	return disks
 }
 
-func (v *view) WhatIf() whatIf {
+func (v plansView) WhatIf() whatIf {
 	w := whatIf{Choices: append(layout.Sold(), layout.TB/2, layout.TB, 2*layout.TB, 3*layout.TB), Tolerance: 1}
 	slices.Sort(w.Choices)
 	w.Choices = slices.Compact(w.Choices)
@@ -65,7 +65,7 @@ func (v *view) WhatIf() whatIf {
 	if v.Query.Get("tolerance") == "2" {
 		w.Tolerance = 2
 	}
-	if err := w.compute(v); err != nil {
+	if err := w.compute(v.view); err != nil {
 		w.Error = err.Error()
 	}
 	return w
@@ -79,7 +79,7 @@ func (w *whatIf) compute(v *view) (err error) {
 	if w.Now, err = layout.Fresh(have, layout.Policy{Tolerance: w.Tolerance, Reserve: layout.DefaultReserve}); err != nil {
 		return err
 	}
-	w.Comparison = v.compare(layout.Layout{}, w.Now, agentapi.Node{}, nil)
+	w.Comparison = v.PlansView().compare(layout.Layout{}, w.Now, agentapi.Node{}, nil)
 	last := w.Now
 	if added := disksOf(w.Add, len(have)); len(added) > 0 {
 		after, step, err := w.Now.Grow(layout.Change{Add: added}, syncRate)
@@ -90,7 +90,7 @@ func (w *whatIf) compute(v *view) (err error) {
 		for _, d := range added {
 			names = append(names, d.ID)
 		}
-		last, w.Growth, w.Comparison = after, &step, v.compare(w.Now, after, agentapi.Node{}, names)
+		last, w.Growth, w.Comparison = after, &step, v.PlansView().compare(w.Now, after, agentapi.Node{}, names)
 	}
 	sizes := []storage.Bytes{2 * layout.TB, 4 * layout.TB, 8 * layout.TB, 12 * layout.TB, 20 * layout.TB}
 	advice, err := layout.Advise(last, 1, sizes, syncRate)
