@@ -18,12 +18,13 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // standaloneFlags are the options that `holdfast up` passes to the supervisor.
 type standaloneFlags struct {
-	options                supervisor.Options
+	options                installation.Options
 	osdSize                string
 	csi, agent             bool
 	s3, encryptNetwork     bool
@@ -142,7 +143,7 @@ func (f *standaloneFlags) supervise(ctx context.Context, cmd *cobra.Command, rep
 }
 
 // open opens the directory. It closes the files to import before any child can inherit them.
-func (f *standaloneFlags) open(ctx context.Context, tools supervisor.Tools) (*supervisor.Supervisor, error) {
+func (f *standaloneFlags) open(ctx context.Context, tools installation.Tools) (*supervisor.Supervisor, error) {
 	options := f.options
 	for into, fd := range map[*io.Reader]int{
 		&options.ClientFile: f.clientFD, &options.ClientKeys: f.clientKeysFD, &options.Join.Token: f.joinFD,
@@ -156,11 +157,11 @@ func (f *standaloneFlags) open(ctx context.Context, tools supervisor.Tools) (*su
 	return supervisor.Open(ctx, options, tools)
 }
 
-func (f *standaloneFlags) tools(cmd *cobra.Command) (supervisor.Tools, func(), error) {
+func (f *standaloneFlags) tools(cmd *cobra.Command) (installation.Tools, func(), error) {
 	if f.osdSize != "" {
 		size, err := storage.ParseBytes(f.osdSize)
 		if err != nil {
-			return supervisor.Tools{}, nil, fmt.Errorf("--osd-size: %w", err)
+			return installation.Tools{}, nil, fmt.Errorf("--osd-size: %w", err)
 		}
 		f.options.OSDSize = size
 	}
@@ -178,16 +179,16 @@ func (f *standaloneFlags) tools(cmd *cobra.Command) (supervisor.Tools, func(), e
 	}
 	executable, err := os.Executable()
 	if err != nil {
-		return supervisor.Tools{}, nil, fmt.Errorf("find the path of this executable: %w", err)
+		return installation.Tools{}, nil, fmt.Errorf("find the path of this executable: %w", err)
 	}
 	format, _ := cmd.Flags().GetString("log-format")
 	level, _ := cmd.Flags().GetString("log-level")
 	log, err := logging.NewLogger(os.Stderr, format, level)
 	if err != nil {
-		return supervisor.Tools{}, nil, err
+		return installation.Tools{}, nil, err
 	}
 	dialer := newDialer()
-	tools := supervisor.Tools{Dialer: dialer, Runner: command.System{}, Log: log, Executable: executable}
+	tools := installation.Tools{Dialer: dialer, Runner: command.System{}, Log: log, Executable: executable}
 	tools.RestartSignal = unix.SIGUSR2
 	return tools, dialer.Close, nil
 }

@@ -8,13 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
-	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/rescuer"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // machineRescueCommand returns the command `holdfastd rescue`.
 func machineRescueCommand() *cobra.Command {
-	var o supervisor.RescueOptions
+	var o rescuer.RescueOptions
 	var progressFD int
 	cmd := &cobra.Command{
 		Use:   "rescue",
@@ -30,7 +31,7 @@ func machineRescueCommand() *cobra.Command {
 				defer pipe.Close()
 				notify = func(e supervisorapi.Event) { _ = json.NewEncoder(pipe).Encode(e) } // the rescue continues even if nothing reads the pipe
 			}
-			report, err := supervisor.Rescue(cmd.Context(), o, supervisor.Tools{Runner: command.System{}}, notify)
+			report, err := rescuer.Rescue(cmd.Context(), o, installation.Tools{Runner: command.System{}}, notify)
 			if err != nil {
 				notify(supervisorapi.Event{State: supervisorapi.EventFail, Text: err.Error()})
 				return err

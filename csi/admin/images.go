@@ -55,7 +55,8 @@ func (s *Server) routeImages(mux *http.ServeMux) {
 			return struct{}{}, s.images.Compare(ctx, r)
 		})))
 	mux.HandleFunc("POST "+volumeapi.PathImageFinish,
-		jsonrpc.HandleRequest(s.log, bodyLimit, jsonHandler(func(ctx context.Context, r volumeapi.SessionRequest) (volumeapi.ImageFinished, error) {
+		jsonrpc.HandleRequest(s.log, bodyLimit, jsonHandler(func(ctx context.Context, r volumeapi.SessionRequest) (volumeapi.ImageFinished,
+			error) {
 			return s.images.Finish(ctx, r.Session)
 		})))
 }

@@ -16,49 +16,49 @@ import (
 
 // foreign parses the ID of a volume that ceph-csi created. If the ID is not in ceph-csi's format, it returns the error that the caller
 // passed in. For an unknown cluster it returns fault.Invalid, never NotFound, because the volume may still exist.
-func (s *catalog) foreign(id string, cause error) (volumeid.Handle, error) {
+func (cat *catalog) foreign(id string, cause error) (volumeid.Handle, error) {
 	f, err := volumeid.ParseForeign(id)
 	if err != nil {
 		return volumeid.Handle{}, cause
 	}
-	entry, err := s.Clusters.Cluster(storage.ClusterID(f.Cluster))
+	entry, err := cat.Clusters.Cluster(storage.ClusterID(f.Cluster))
 	if err != nil {
 		return volumeid.Handle{}, fault.New(fault.Invalid,
 			`%v; if ceph-csi uses the clusterID %q for one of these clusters, add this to that cluster's entry in the cluster map: "cephCSI": `+
 				`{"clusterIDs": [%q]}`, err, f.Cluster, f.Cluster)
 	}
-	return f.Handle(s.Backend.Driver(), entry.ID), nil
+	return f.Handle(cat.Backend.Driver(), entry.ID), nil
 }
 
 // readRecord reads the record of a volume or snapshot without taking its lease. If ceph-csi created the object and it has no record yet,
 // readRecord builds a record in memory.
-func (s *catalog) readRecord(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
-	r, err := s.storeFor(site, kind).Read(ctx, h.NameHash)
+func (cat *catalog) readRecord(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
+	r, err := cat.storeFor(site, kind).Read(ctx, h.NameHash)
 	if errors.Is(err, fault.NotFound) && !h.Foreign.IsZero() {
-		return s.adopt(ctx, site, kind, h)
+		return cat.adopt(ctx, site, kind, h)
 	}
 	return r, err
 }
 
-func (s *catalog) storeFor(site clustermap.Site, kind string) *record.Store {
+func (cat *catalog) storeFor(site clustermap.Site, kind string) *record.Store {
 	if kind == record.KindSnapshot {
-		return s.snapshots(site)
+		return cat.snapshots(site)
 	}
-	return s.store(site)
+	return cat.store(site)
 }
 
 // leaseRecord takes the lease on the record of a volume or snapshot. For an object that ceph-csi created, it creates the record on first
 // use. The record is needed to store publications and the start of a deletion, because Holdfast does not write to ceph-csi's journal. If
 // toDelete is true, leaseRecord also accepts an object that ceph-csi has partly deleted.
-func (s *catalog) leaseRecord(
+func (cat *catalog) leaseRecord(
 	ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle, toDelete bool,
 ) (context.Context, *record.Held, error) {
-	store := s.storeFor(site, kind)
+	store := cat.storeFor(site, kind)
 	work, held, err := store.Hold(ctx, h.NameHash)
 	if !errors.Is(err, fault.NotFound) || h.Foreign.IsZero() {
 		return work, held, err
 	}
-	fresh, err := s.adopt(ctx, site, kind, h)
+	fresh, err := cat.adopt(ctx, site, kind, h)
 	if err == nil && fresh.State != record.Ready && !toDelete {
 		err = fault.New(fault.NotFound, "ceph-csi has partly deleted %s %q", kind, fresh.Name)
 	}
@@ -70,18 +70,18 @@ func (s *catalog) leaseRecord(
 		return work, held, err
 	}
 	// Another controller may have deleted the volume and its record since the journal was read.
-	if _, err := s.Backend.Adopt(work, site, kind, h); errors.Is(err, fault.NotFound) {
+	if _, err := cat.Backend.Adopt(work, site, kind, h); errors.Is(err, fault.NotFound) {
 		defer held.Release(ctx)
 		return nil, nil, errors.Join(err, held.Remove(work))
 	}
-	s.log(fresh).Info("adopted from ceph-csi", "kind", kind)
+	cat.log(fresh).Info("adopted from ceph-csi", "kind", kind)
 	return work, held, nil
 }
 
-func (s *catalog) adopt(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
-	r, err := s.Backend.Adopt(ctx, site, kind, h)
+func (cat *catalog) adopt(ctx context.Context, site clustermap.Site, kind string, h volumeid.Handle) (*record.Record, error) {
+	r, err := cat.Backend.Adopt(ctx, site, kind, h)
 	if err == nil {
-		r.Created = s.Now().UTC()
+		r.Created = cat.Now().UTC()
 	}
 	if errors.Is(err, fault.Denied) { // the user may have got the caps since the connection was opened, and the caller retries
 		site.Cluster.Renew()
@@ -91,15 +91,15 @@ func (s *catalog) adopt(ctx context.Context, site clustermap.Site, kind string, 
 
 // hasRecord reports whether the volume has a record. A ceph-csi volume without a record was never published by Holdfast, so there is no
 // need to adopt it.
-func (s *catalog) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[string]string) (bool, error) {
+func (cat *catalog) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[string]string) (bool, error) {
 	if h.Foreign.IsZero() {
 		return true, nil
 	}
-	site, err := s.connect(ctx, h.Cluster, secrets)
+	site, err := cat.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return false, err
 	}
-	_, err = s.store(site).Read(ctx, h.NameHash)
+	_, err = cat.store(site).Read(ctx, h.NameHash)
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
 	}
@@ -107,17 +107,17 @@ func (s *catalog) hasRecord(ctx context.Context, h volumeid.Handle, secrets map[
 }
 
 // Adoptable lists the volumes in ceph-csi's journals, on every cluster in the cluster map.
-func (s *Admin) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
+func (ad *Admin) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 	var found volumeapi.Adoptables
 	// An old connection lacks the caps for pools that were granted since, and such pools are left out without an error.
-	if _, err := s.eachSite(ctx, func(site clustermap.Site) error {
+	if _, err := ad.eachSite(ctx, func(site clustermap.Site) error {
 		site.Cluster.Renew()
 		return nil
 	}); err != nil {
 		return found, err
 	}
-	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
-		handles, err := s.Backend.Adoptable(ctx, site, record.KindVolume)
+	problems, err := ad.eachSite(ctx, func(site clustermap.Site) error {
+		handles, err := ad.Backend.Adoptable(ctx, site, record.KindVolume)
 		if err != nil {
 			return err
 		}
@@ -126,7 +126,7 @@ func (s *Admin) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 		group.SetLimit(readers)
 		for i, h := range handles {
 			group.Go(func() error {
-				list[i] = s.adoptable(ctx, site, h)
+				list[i] = ad.adoptable(ctx, site, h)
 				return nil
 			})
 		}
@@ -142,12 +142,12 @@ func (s *Admin) Adoptable(ctx context.Context) (volumeapi.Adoptables, error) {
 const readers = 8
 
 // adoptable describes a ceph-csi volume. If the volume cannot be read, the error is reported as the reason why it cannot be adopted now.
-func (s *Admin) adoptable(ctx context.Context, site clustermap.Site, h volumeid.Handle) volumeapi.Adoptable {
+func (ad *Admin) adoptable(ctx context.Context, site clustermap.Site, h volumeid.Handle) volumeapi.Adoptable {
 	a := volumeapi.Adoptable{Driver: h.Driver, Cluster: site.Entry.ID, ID: h.String()}
-	r, err := s.store(site).Read(ctx, h.NameHash)
+	r, err := ad.store(site).Read(ctx, h.NameHash)
 	a.Adopted = err == nil
 	if errors.Is(err, fault.NotFound) {
-		r, err = s.Backend.Adopt(ctx, site, record.KindVolume, h)
+		r, err = ad.Backend.Adopt(ctx, site, record.KindVolume, h)
 	}
 	if err != nil {
 		a.Refused = err.Error()

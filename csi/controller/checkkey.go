@@ -14,16 +14,16 @@ type keyChecker interface {
 }
 
 // CheckKey returns fault.Denied unless the secrets unlock an encrypted volume or snapshot. It changes nothing.
-func (s *Admin) CheckKey(ctx context.Context, id string, secrets map[string]string) error {
-	h, err := s.handle(id)
+func (ad *Admin) CheckKey(ctx context.Context, id string, secrets map[string]string) error {
+	h, err := ad.handle(id)
 	if err != nil {
 		return err
 	}
-	site, err := s.connect(ctx, h.Cluster, secrets)
+	site, err := ad.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return err
 	}
-	work, held, err := s.storeOf(ctx, site, h).Hold(ctx, h.NameHash)
+	work, held, err := ad.storeOf(ctx, site, h).Hold(ctx, h.NameHash)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (s *Admin) CheckKey(ctx context.Context, id string, secrets map[string]stri
 	if err := checkHandle(r, h); err != nil {
 		return err
 	}
-	backend, ok := s.Backend.(keyChecker)
+	backend, ok := ad.Backend.(keyChecker)
 	if !ok || r.Encryption == nil {
 		return fault.New(fault.Precondition, "%s %q is not encrypted", r.Kind, r.Name)
 	}

@@ -113,16 +113,16 @@ func (o observedObjects) RemoveLocked(ctx context.Context, name string, lease ce
 
 // Count counts the volumes that ListVolumes would list, and the encrypted volumes and snapshots. If ctx is done first, the records that
 // were read stay cached, so that repeated calls finish on a slow cluster too.
-func (s *Admin) Count(ctx context.Context) (volumeapi.Counts, error) {
-	driver := s.Backend.Driver()
+func (ad *Admin) Count(ctx context.Context) (volumeapi.Counts, error) {
+	driver := ad.Backend.Driver()
 	counts := volumeapi.Counts{Volumes: map[storage.Driver]int{driver: 0}, Encrypted: map[string]int{}}
-	s.tally.counting.Lock()
-	defer s.tally.counting.Unlock()
-	s.tally.expire(s.Now())
-	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
-		err := s.countKind(ctx, site, record.KindVolume, counts)
+	ad.tally.counting.Lock()
+	defer ad.tally.counting.Unlock()
+	ad.tally.expire(ad.Now())
+	problems, err := ad.eachSite(ctx, func(site clustermap.Site) error {
+		err := ad.countKind(ctx, site, record.KindVolume, counts)
 		if driver == storage.RBD { // CephFS snapshots are never encrypted
-			err = errors.Join(err, s.countKind(ctx, site, record.KindSnapshot, counts))
+			err = errors.Join(err, ad.countKind(ctx, site, record.KindSnapshot, counts))
 		}
 		return err
 	})
@@ -132,30 +132,30 @@ func (s *Admin) Count(ctx context.Context) (volumeapi.Counts, error) {
 	return counts, err
 }
 
-func (s *Admin) countKind(ctx context.Context, site clustermap.Site, kind string, into volumeapi.Counts) error {
+func (ad *Admin) countKind(ctx context.Context, site clustermap.Site, kind string, into volumeapi.Counts) error {
 	add := func(e tallyEntry, listed bool) {
 		if e.counted && listed && kind == record.KindVolume {
-			into.Volumes[s.Backend.Driver()]++
+			into.Volumes[ad.Backend.Driver()]++
 		}
 		if e.counted && e.kms != "" {
 			into.Encrypted[e.kms]++
 		}
 	}
-	store, id, now := s.storeFor(site, kind), site.Entry.ID, s.Now()
+	store, id, now := ad.storeFor(site, kind), site.Entry.ID, ad.Now()
 	keys, err := store.Keys(ctx)
 	if err != nil {
 		return err
 	}
 	keys = slices.DeleteFunc(keys, func(key string) bool {
-		e, cached := s.tally.get(id, key, now)
+		e, cached := ad.tally.get(id, key, now)
 		if cached {
 			add(e, true)
 		}
 		return cached
 	})
 	for some := range slices.Chunk(keys, batch) {
-		s.tally.reserve(some)
-		records, err := store.ReadAll(ctx, some, s.logDamaged)
+		ad.tally.reserve(some)
+		records, err := store.ReadAll(ctx, some, ad.logDamaged)
 		if err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (s *Admin) countKind(ctx context.Context, site clustermap.Site, kind string
 			}
 			add(e, r.State != record.Creating)
 			if r.State == record.Ready {
-				s.tally.put(id, some[i], e)
+				ad.tally.put(id, some[i], e)
 			}
 		}
 	}

@@ -350,15 +350,15 @@ func (s *Server) callCreate(ctx context.Context, site clustermap.Site, r *record
 }
 
 // discard removes the remains of abandoned incarnations.
-func (s *Cleaner) discard(ctx context.Context, site clustermap.Site, r *record.Record) error {
+func (cl *Cleaner) discard(ctx context.Context, site clustermap.Site, r *record.Record) error {
 	for _, incarnation := range r.Abandoned {
 		old := *r
 		old.Incarnation, old.Unmade = incarnation, true
-		if err := s.Backend.Delete(ctx, site, &old); err != nil {
+		if err := cl.Backend.Delete(ctx, site, &old); err != nil {
 			return fault.New(fault.Unavailable, "cannot clean up %s, which an earlier call left behind; retry the request: %v",
 				old.BackendName(), err)
 		}
-		s.janitor.wake(site, incarnation)
+		cl.janitor.wake(site, incarnation)
 	}
 	r.Abandoned = nil
 	return nil

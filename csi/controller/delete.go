@@ -61,7 +61,7 @@ func (s *Server) deleteVolume(ctx context.Context, site clustermap.Site, h volum
 }
 
 // finishDelete removes a volume, whatever its state, and then removes its record.
-func (s *Cleaner) finishDelete(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (cl *Cleaner) finishDelete(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	before := held.Record.State
 	if before != record.Deleting {
 		held.Record.State, held.Record.Unmade = record.Deleting, before == record.Creating
@@ -69,10 +69,10 @@ func (s *Cleaner) finishDelete(ctx context.Context, site clustermap.Site, held *
 			return err
 		}
 	}
-	if err := s.discard(ctx, site, held.Record); err != nil {
+	if err := cl.discard(ctx, site, held.Record); err != nil {
 		return err
 	}
-	err := s.Backend.Delete(ctx, site, held.Record)
+	err := cl.Backend.Delete(ctx, site, held.Record)
 	if before == record.Ready && untouched(err) {
 		// Nothing was removed, so the volume stays usable.
 		held.Record.State = record.Ready
@@ -81,16 +81,16 @@ func (s *Cleaner) finishDelete(ctx context.Context, site clustermap.Site, held *
 	if errors.Is(err, fault.Denied) && held.Record.Unmade {
 		// This Ceph user may not create anything in the volume's location. If an earlier call did create something, the orphan search finds
 		// it.
-		s.log(held.Record).Info("removed the metadata record of a volume whose creation never finished", logging.KeyError, err)
+		cl.log(held.Record).Info("removed the metadata record of a volume whose creation never finished", logging.KeyError, err)
 		err = nil
 	}
 	if err == nil && held.Record.ReadOnly {
-		err = s.origins.removeSnapshotUser(ctx, site, held.Record)
+		err = cl.origins.removeSnapshotUser(ctx, site, held.Record)
 	}
 	if err != nil {
 		return err
 	}
-	s.janitor.wake(site, held.Record.Incarnation)
+	cl.janitor.wake(site, held.Record.Incarnation)
 	return held.Remove(ctx)
 }
 

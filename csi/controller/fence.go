@@ -24,9 +24,9 @@ type FenceObserver interface {
 	Fenced(driver storage.Driver, lifted bool)
 }
 
-func (s *Fencer) countFence(lifted bool) {
-	if s.Fences != nil {
-		s.Fences.Fenced(s.Backend.Driver(), lifted)
+func (fe *Fencer) countFence(lifted bool) {
+	if fe.Fences != nil {
+		fe.Fences.Fenced(fe.Backend.Driver(), lifted)
 	}
 }
 
@@ -35,7 +35,7 @@ func (s *Fencer) countFence(lifted bool) {
 // If the node has unstaged the volume, it has no note (see package fence), and there is nothing to do. Otherwise fenceNode blocklists all
 // clients in the note, even if they do not watch the image. A disconnected machine loses its watch after 30 s, but restores it when it
 // reconnects.
-func (s *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *record.Held, h volumeid.Handle, node storage.NodeID) error {
+func (fe *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *record.Held, h volumeid.Handle, node storage.NodeID) error {
 	notes, name := site.Entry.Notes(site.Cluster), fence.Name(node, h.String())
 	for {
 		note, err := notes.Read(ctx, name)
@@ -43,15 +43,15 @@ func (s *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *reco
 			return err
 		}
 		if mounter := note.Value.Unknown; mounter != "" {
-			s.log(held.Record).
+			fe.log(held.Record).
 				Warn("cannot fence the node's Ceph client, because its address is unknown; it can write to the volume until the node is powered off",
 					logging.KeyNode, node, "mounter", mounter)
 		}
 		// The node is still attaching and has not used the attachment yet. Changing the node's note stops the node from ever using that
 		// attachment.
-		marked, since := note.Value, s.Now().UTC()
+		marked, since := note.Value, fe.Now().UTC()
 		if len(note.Value.Clients) > 0 {
-			if err := s.recordFence(ctx, site, held, name, &note.Value); err != nil {
+			if err := fe.recordFence(ctx, site, held, name, &note.Value); err != nil {
 				return err
 			}
 			since = held.Record.Fences[node].Since
@@ -64,18 +64,18 @@ func (s *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *reco
 		if err != nil || len(note.Value.Clients) == 0 {
 			return err
 		}
-		return s.blocklistClients(ctx, site, held.Record, node)
+		return fe.blocklistClients(ctx, site, held.Record, node)
 	}
 }
 
 // recordFence records the clients to be fenced: first in the fence object, where SweepFences finds them, and then in the volume's record.
-func (s *Fencer) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
+func (fe *Fencer) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
 	fences := site.Entry.Fences(site.Cluster)
 	old, err := fences.Read(ctx, name)
 	if err != nil {
 		return err
 	}
-	f := fence.NewFence(note, s.Owner, s.Now())
+	f := fence.NewFence(note, fe.Owner, fe.Now())
 	if old != nil {
 		f.Since = old.Value.Since
 		f.Clients = append(f.Clients, old.Value.Clients...)
@@ -90,25 +90,25 @@ func (s *Fencer) recordFence(ctx context.Context, site clustermap.Site, held *re
 }
 
 // blocklistClients blocklists the clients of the record's fence, and returns when the cluster rejects all their writes.
-func (s *Fencer) blocklistClients(ctx context.Context, site clustermap.Site, r *record.Record, node storage.NodeID) error {
+func (fe *Fencer) blocklistClients(ctx context.Context, site clustermap.Site, r *record.Record, node storage.NodeID) error {
 	f := r.Fences[node]
 	for _, client := range f.Clients {
 		if err := site.Cluster.Fence(ctx, client, fence.Lasting); err != nil {
 			return err
 		}
 	}
-	if err := s.barrier(ctx, site, r); err != nil {
+	if err := fe.barrier(ctx, site, r); err != nil {
 		return err
 	}
-	s.log(r).Warn("fenced a node that did not release the volume", logging.KeyNode, node, "clients", f.Clients)
-	s.countFence(false)
+	fe.log(r).Warn("fenced a node that did not release the volume", logging.KeyNode, node, "clients", f.Clients)
+	fe.countFence(false)
 	return nil
 }
 
 // barrier waits until the OSDs of an image's pools know of a fence. CephFS needs no barrier: the MDS passes a fenced client's capabilities
 // only to clients that have the OSD map with the fence.
-func (s *Fencer) barrier(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	if s.Backend.Driver() != storage.RBD {
+func (fe *Fencer) barrier(ctx context.Context, site clustermap.Site, r *record.Record) error {
+	if fe.Backend.Driver() != storage.RBD {
 		return nil
 	}
 	pools, err := site.Cluster.Pools(ctx)
@@ -156,8 +156,8 @@ func nodeConfirmed(
 
 // forget removes a node's note if the node has released the volume and the volume's record is gone. The note is no longer needed, because a
 // late stage call cannot succeed without the record.
-func (s *Fencer) forget(ctx context.Context, site clustermap.Site, h volumeid.Handle, node storage.NodeID) error {
-	if _, err := s.store(site).Read(ctx, h.NameHash); !errors.Is(err, fault.NotFound) {
+func (fe *Fencer) forget(ctx context.Context, site clustermap.Site, h volumeid.Handle, node storage.NodeID) error {
+	if _, err := fe.store(site).Read(ctx, h.NameHash); !errors.Is(err, fault.NotFound) {
 		return err
 	}
 	notes := site.Entry.Notes(site.Cluster)
@@ -173,7 +173,7 @@ func (s *Fencer) forget(ctx context.Context, site clustermap.Site, h volumeid.Ha
 
 // lift removes a fence if the node has confirmed that the fenced clients are gone. It returns false if the node has not confirmed that yet.
 // The record is nil if the volume no longer exists.
-func (s *Fencer) lift(ctx context.Context, site clustermap.Site, held *record.Held, node storage.NodeID, volume string) (bool, error) {
+func (fe *Fencer) lift(ctx context.Context, site clustermap.Site, held *record.Held, node storage.NodeID, volume string) (bool, error) {
 	fences := site.Entry.Fences(site.Cluster)
 	stored, err := fences.Read(ctx, fence.Name(node, volume))
 	if err != nil {
@@ -207,8 +207,8 @@ func (s *Fencer) lift(ctx context.Context, site clustermap.Site, held *record.He
 			return false, err
 		}
 	}
-	s.Log.Info("unfenced a node that has released the volume", logging.KeyNode, node, logging.KeyVolume, volume, "clients", clients)
-	s.countFence(true)
+	fe.Log.Info("unfenced a node that has released the volume", logging.KeyNode, node, logging.KeyVolume, volume, "clients", clients)
+	fe.countFence(true)
 	return true, nil
 }
 
@@ -216,12 +216,12 @@ func (s *Fencer) lift(ctx context.Context, site clustermap.Site, held *record.He
 const fenceSweepInterval = 10 * time.Second
 
 // WatchFences lifts the fences of nodes that have returned, until ctx is done.
-func (s *Fencer) WatchFences(ctx context.Context) error {
+func (fe *Fencer) WatchFences(ctx context.Context) error {
 	ticker := time.NewTicker(fenceSweepInterval)
 	defer ticker.Stop()
 	for {
-		if err := s.SweepFences(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot check the fenced nodes; they remain fenced", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
+		if err := fe.SweepFences(ctx); err != nil && ctx.Err() == nil {
+			fe.Log.Warn("cannot check the fenced nodes; they remain fenced", logging.KeyDriver, fe.Backend.Driver(), logging.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -232,14 +232,14 @@ func (s *Fencer) WatchFences(ctx context.Context) error {
 }
 
 // SweepFences checks the fences of all clusters once, with the service's own credentials.
-func (s *Fencer) SweepFences(ctx context.Context) error {
-	clusters, err := s.Clusters.Clusters()
+func (fe *Fencer) SweepFences(ctx context.Context) error {
+	clusters, err := fe.Clusters.Clusters()
 	if err != nil {
 		return err
 	}
 	var problems []error
 	for _, c := range clusters {
-		site, err := s.connect(ctx, c.ID, nil)
+		site, err := fe.connect(ctx, c.ID, nil)
 		if err != nil {
 			problems = append(problems, err)
 			continue
@@ -247,9 +247,9 @@ func (s *Fencer) SweepFences(ctx context.Context) error {
 		list, err := site.Entry.Fences(site.Cluster).List(ctx, "")
 		problems = append(problems, err)
 		for _, f := range list {
-			h, err := s.handle(f.Value.Volume)
+			h, err := fe.handle(f.Value.Volume)
 			if err == nil && h.Cluster == c.ID {
-				problems = append(problems, s.sweepFence(ctx, site, h, f))
+				problems = append(problems, fe.sweepFence(ctx, site, h, f))
 			}
 		}
 	}
@@ -258,38 +258,38 @@ func (s *Fencer) SweepFences(ctx context.Context) error {
 
 // sweepFence checks one fence. If the volume exists, it renews the fence until the node confirms that the fenced clients are gone. If the
 // volume was deleted, it removes the fence when the blocklist entries expire.
-func (s *Fencer) sweepFence(ctx context.Context, site clustermap.Site, h volumeid.Handle, f *fence.Stored[fence.Fence]) error {
+func (fe *Fencer) sweepFence(ctx context.Context, site clustermap.Site, h volumeid.Handle, f *fence.Stored[fence.Fence]) error {
 	node := f.Value.Node
-	age := s.Now().Sub(f.Value.Since)
+	age := fe.Now().Sub(f.Value.Since)
 	// There is rarely anything to do, so check before locking the record.
 	if ok, err := nodeConfirmed(ctx, site, node, h.String(), f.Value.Clients); err != nil || !ok && age < fence.Lasting/2 {
 		return err
 	}
-	if other, err := s.isOtherDriver(ctx, site, h); err != nil || other {
+	if other, err := fe.isOtherDriver(ctx, site, h); err != nil || other {
 		return err
 	}
-	_, err := edit(ctx, s.catalog, h, nil, func(ctx context.Context, site clustermap.Site, held *record.Held) (bool, error) {
-		lifted, err := s.lift(ctx, site, held, node, h.String())
+	_, err := edit(ctx, fe.catalog, h, nil, func(ctx context.Context, site clustermap.Site, held *record.Held) (bool, error) {
+		lifted, err := fe.lift(ctx, site, held, node, h.String())
 		if err != nil {
 			return false, err
 		}
 		if !lifted {
 			renewed := f.Value
-			renewed.Since = s.Now().UTC()
+			renewed.Since = fe.Now().UTC()
 			if _, err := site.Entry.Fences(site.Cluster).Write(ctx, fence.Name(node, h.String()), f, renewed); err != nil {
 				return false, err
 			}
-			return false, s.blocklistClients(ctx, site, held.Record, node)
+			return false, fe.blocklistClients(ctx, site, held.Record, node)
 		}
 		return true, nil
 	})
 	if !errors.Is(err, fault.NotFound) {
 		return err
 	}
-	if err := s.forget(ctx, site, h, node); err != nil {
+	if err := fe.forget(ctx, site, h, node); err != nil {
 		return err
 	}
-	lifted, err := s.lift(ctx, site, nil, node, h.String())
+	lifted, err := fe.lift(ctx, site, nil, node, h.String())
 	if err == nil && !lifted && age > fence.Lasting {
 		err = site.Entry.Fences(site.Cluster).Remove(ctx, f)
 	}
@@ -298,15 +298,15 @@ func (s *Fencer) sweepFence(ctx context.Context, site clustermap.Site, h volumei
 
 // isOtherDriver reports whether a volume belongs to the other driver, which sweeps the same fences. A ceph-csi handle does not name the
 // driver, so the volume's record decides. A fenced volume always has a record until it is deleted.
-func (s *Fencer) isOtherDriver(ctx context.Context, site clustermap.Site, h volumeid.Handle) (bool, error) {
+func (fe *Fencer) isOtherDriver(ctx context.Context, site clustermap.Site, h volumeid.Handle) (bool, error) {
 	if h.Foreign.IsZero() {
 		return false, nil
 	}
 	other := storage.RBD
-	if s.Backend.Driver() == storage.RBD {
+	if fe.Backend.Driver() == storage.RBD {
 		other = storage.CephFS
 	}
-	records := record.NewStore(site.Cluster.Objects(record.Pool, record.Namespace(other, site.Entry.RadosNamespace)), s.Owner)
+	records := record.NewStore(site.Cluster.Objects(record.Pool, record.Namespace(other, site.Entry.RadosNamespace)), fe.Owner)
 	_, err := records.Read(ctx, h.Foreign.Handle(other, h.Cluster).NameHash)
 	if errors.Is(err, fault.NotFound) {
 		return false, nil

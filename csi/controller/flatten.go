@@ -73,53 +73,53 @@ func (f *flattener) progress(key string) (done, total uint64) {
 }
 
 // flattenClones flattens queued clones until ctx is done.
-func (s *Cleaner) flattenClones(ctx context.Context) error {
+func (cl *Cleaner) flattenClones(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-s.flattener.woken:
-			s.flattenNext(ctx)
+		case <-cl.flattener.woken:
+			cl.flattenNext(ctx)
 		}
 	}
 }
 
 // flattenNext flattens one queued clone.
-func (s *Cleaner) flattenNext(ctx context.Context) {
-	site, key, ok := s.flattener.dequeue()
+func (cl *Cleaner) flattenNext(ctx context.Context) {
+	site, key, ok := cl.flattener.dequeue()
 	if !ok {
 		return
 	}
-	site = s.reconnect(ctx, site)
-	err := s.flattenVolume(ctx, site, key)
-	s.logChoreError(ctx, err, "flatten", key)
+	site = cl.reconnect(ctx, site)
+	err := cl.flattenVolume(ctx, site, key)
+	cl.logChoreError(ctx, err, "flatten", key)
 	if err == nil {
-		s.janitor.wake(site) // a deleted parent may now be removable
+		cl.janitor.wake(site) // a deleted parent may now be removable
 	}
 }
 
 // flattenVolume flattens a clone and updates its record. It holds the lease only for the update, so other calls for the volume need not
 // wait.
-func (s *Cleaner) flattenVolume(ctx context.Context, site clustermap.Site, key string) error {
+func (cl *Cleaner) flattenVolume(ctx context.Context, site clustermap.Site, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
-	r, err := s.store(site).Read(ctx, key)
+	r, err := cl.store(site).Read(ctx, key)
 	if errors.Is(err, fault.NotFound) || err == nil && (r.State != record.Ready || r.Depth == 0) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	err = s.Backend.Flatten(ctx, site, r, func(done, total uint64) { s.flattener.setProgress(key, done, total) })
-	s.flattener.setProgress("", 0, 0)
+	err = cl.Backend.Flatten(ctx, site, r, func(done, total uint64) { cl.flattener.setProgress(key, done, total) })
+	cl.flattener.setProgress("", 0, 0)
 	if errors.Is(err, fault.NotFound) { // deleted meanwhile
 		return nil
 	}
 	if err != nil {
-		s.retryOnce(site, nil, "flatten "+key, func() { s.flattener.enqueue(site, key) })
+		cl.retryOnce(site, nil, "flatten "+key, func() { cl.flattener.enqueue(site, key) })
 		return err
 	}
-	work, held, err := s.store(site).Hold(ctx, key)
+	work, held, err := cl.store(site).Hold(ctx, key)
 	if err != nil {
 		return err
 	}
@@ -128,6 +128,6 @@ func (s *Cleaner) flattenVolume(ctx context.Context, site clustermap.Site, key s
 		return nil
 	}
 	held.Record.Depth, held.Record.Flatten = 0, false
-	s.log(r).Info("clone flattened: it no longer shares data with its parent")
+	cl.log(r).Info("clone flattened: it no longer shares data with its parent")
 	return held.Outcome(held.Finish(work))
 }

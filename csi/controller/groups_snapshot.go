@@ -132,7 +132,9 @@ func (g *GroupSnapshots) recheckGroup(ctx context.Context, site clustermap.Site,
 
 // takeMembers creates the snapshots' records, and takes the snapshots while holding the volumes' leases. On error, it returns the snapshots
 // that it had started.
-func (g *GroupSnapshots) takeMembers(ctx context.Context, site clustermap.Site, group *record.Record) (members []*record.Record, err error) {
+func (g *GroupSnapshots) takeMembers(
+	ctx context.Context, site clustermap.Site, group *record.Record,
+) (members []*record.Record, err error) {
 	work := ctx
 	var all []*record.Held
 	defer func() {
@@ -209,8 +211,8 @@ func (g *GroupSnapshots) members(ctx context.Context, site clustermap.Site, grou
 }
 
 // dropGroup removes a group, whatever its state, and then removes its record.
-func (s *Cleaner) dropGroup(ctx context.Context, site clustermap.Site, held *record.Held) error {
-	if err := s.dropMembers(ctx, site, held.Record, held); err != nil {
+func (cl *Cleaner) dropGroup(ctx context.Context, site clustermap.Site, held *record.Held) error {
+	if err := cl.dropMembers(ctx, site, held.Record, held); err != nil {
 		return err
 	}
 	return held.Remove(ctx)
@@ -218,15 +220,15 @@ func (s *Cleaner) dropGroup(ctx context.Context, site clustermap.Site, held *rec
 
 // dropMembers removes a group's snapshots and their records. The last argument is the group's leased record. The caller omits it if that
 // record is gone.
-func (s *Cleaner) dropMembers(ctx context.Context, site clustermap.Site, group *record.Record, own ...*record.Held) error {
-	members, release, err := s.leaseMembers(ctx, site, group)
+func (cl *Cleaner) dropMembers(ctx context.Context, site clustermap.Site, group *record.Record, own ...*record.Held) error {
+	members, release, err := cl.leaseMembers(ctx, site, group)
 	defer release()
 	if err != nil {
 		return err
 	}
 	var records []*record.Record
 	for _, m := range members {
-		if err := checkUnused(ctx, s.catalog, site, m.Record); err != nil {
+		if err := checkUnused(ctx, cl.catalog, site, m.Record); err != nil {
 			return err
 		}
 		records = append(records, m.Record)
@@ -240,7 +242,7 @@ func (s *Cleaner) dropMembers(ctx context.Context, site clustermap.Site, group *
 			return err
 		}
 	}
-	if err := s.Backend.DeleteTogether(ctx, site, group, records); err != nil {
+	if err := cl.Backend.DeleteTogether(ctx, site, group, records); err != nil {
 		return err
 	}
 	for _, m := range members {
@@ -248,13 +250,13 @@ func (s *Cleaner) dropMembers(ctx context.Context, site clustermap.Site, group *
 			return err
 		}
 	}
-	s.janitor.wake(site)
+	cl.janitor.wake(site)
 	return nil
 }
 
 // dropLost removes a snapshot whose group has no record, and the remains of that group. Such a snapshot comes from a controller that lost
 // the group's lease and then died.
-func (s *Cleaner) dropLost(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (cl *Cleaner) dropLost(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	r := held.Record
 	h, err := volumeid.Parse(r.GroupSnapshot)
 	if err != nil {
@@ -269,15 +271,15 @@ func (s *Cleaner) dropLost(ctx context.Context, site clustermap.Site, held *reco
 	group := &record.Record{
 		Version: 1, Kind: record.KindGroup, Driver: r.Driver, Incarnation: h.Incarnation, PoolID: h.Pool, Context: r.Context,
 	}
-	if err := s.Backend.DeleteTogether(ctx, site, group, []*record.Record{r}); err != nil {
+	if err := cl.Backend.DeleteTogether(ctx, site, group, []*record.Record{r}); err != nil {
 		return err
 	}
-	s.janitor.wake(site)
+	cl.janitor.wake(site)
 	return held.Remove(ctx)
 }
 
 // leaseMembers leases the group's existing snapshots, until release is called.
-func (s *Cleaner) leaseMembers(
+func (cl *Cleaner) leaseMembers(
 	ctx context.Context, site clustermap.Site, group *record.Record,
 ) (members []*record.Held, release func(), err error) {
 	release = func() {
@@ -290,7 +292,7 @@ func (s *Cleaner) leaseMembers(
 		if err != nil {
 			return members, release, err
 		}
-		_, held, err := s.snapshots(site).Hold(ctx, h.NameHash)
+		_, held, err := cl.snapshots(site).Hold(ctx, h.NameHash)
 		if errors.Is(err, fault.NotFound) {
 			continue
 		}

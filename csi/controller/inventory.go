@@ -45,15 +45,15 @@ func (all recordSet) lost(r *record.Record) bool {
 }
 
 // read reads the records of all kinds on a site.
-func (s *catalog) read(ctx context.Context, site clustermap.Site) (recordSet, error) {
+func (cat *catalog) read(ctx context.Context, site clustermap.Site) (recordSet, error) {
 	all := recordSet{involved: map[string]bool{}}
-	for _, store := range []*record.Store{s.store(site), s.snapshots(site), s.groups(site)} {
+	for _, store := range []*record.Store{cat.store(site), cat.snapshots(site), cat.groups(site)} {
 		keys, err := store.Keys(ctx)
 		if err != nil {
 			return all, err
 		}
 		records, err := store.ReadAll(ctx, keys, func(key string, err error) {
-			s.logDamaged(key, err)
+			cat.logDamaged(key, err)
 			all.damaged, all.damagedKeys = append(all.damaged, err.Error()), append(all.damagedKeys, key)
 		})
 		if err != nil {
@@ -74,13 +74,13 @@ func (s *catalog) read(ctx context.Context, site clustermap.Site) (recordSet, er
 
 // eachSite calls fn for each cluster in the cluster map, with the service's own credentials. It returns a message for each cluster that
 // failed.
-func (s *catalog) eachSite(ctx context.Context, fn func(clustermap.Site) error) (problems []string, err error) {
-	clusters, err := s.Clusters.Clusters()
+func (cat *catalog) eachSite(ctx context.Context, fn func(clustermap.Site) error) (problems []string, err error) {
+	clusters, err := cat.Clusters.Clusters()
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range clusters {
-		site, err := s.connect(ctx, c.ID, nil)
+		site, err := cat.connect(ctx, c.ID, nil)
 		if err == nil {
 			err = fn(site)
 		}
@@ -88,21 +88,21 @@ func (s *catalog) eachSite(ctx context.Context, fn func(clustermap.Site) error) 
 			return nil, ctx.Err()
 		}
 		if err != nil {
-			problems = append(problems, fmt.Sprintf("%s: cluster %s: %v", s.Backend.Driver(), c.ID, err))
+			problems = append(problems, fmt.Sprintf("%s: cluster %s: %v", cat.Backend.Driver(), c.ID, err))
 		}
 	}
 	return problems, nil
 }
 
 // Inventory returns every record of the driver, on every cluster in the cluster map.
-func (s *Admin) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
-	return s.inventory(ctx, false)
+func (ad *Admin) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
+	return ad.inventory(ctx, false)
 }
 
-func (s *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Inventory, error) {
+func (ad *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Inventory, error) {
 	var found volumeapi.Inventory
-	problems, err := s.eachSite(ctx, func(site clustermap.Site) error {
-		all, err := s.read(ctx, site)
+	problems, err := ad.eachSite(ctx, func(site clustermap.Site) error {
+		all, err := ad.read(ctx, site)
 		if err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (s *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Inventor
 		for i, k := range all.list {
 			if ofCluster(k.record, site.Entry.ID) {
 				group.Go(func() (err error) {
-					described[i], err = s.describe(describing, k, names)
+					described[i], err = ad.describe(describing, k, names)
 					return err
 				})
 			}
@@ -126,7 +126,7 @@ func (s *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Inventor
 			return err
 		}
 		if checked {
-			s.addSnapshotConditions(ctx, all.list, described)
+			ad.addSnapshotConditions(ctx, all.list, described)
 		}
 		found.Records = append(found.Records, slices.DeleteFunc(described, func(r volumeapi.Record) bool { return r.ID == "" })...)
 		return nil
@@ -143,7 +143,7 @@ func addNames(names map[string]string, r *record.Record, cluster storage.Cluster
 }
 
 // describe converts a record to the API's type. The names parameter maps the handles of all records to their names.
-func (s *Admin) describe(ctx context.Context, k storedRecord, names map[string]string) (volumeapi.Record, error) {
+func (ad *Admin) describe(ctx context.Context, k storedRecord, names map[string]string) (volumeapi.Record, error) {
 	r := k.record
 	d := volumeapi.Record{
 		Kind: r.Kind, Driver: r.Driver, Cluster: k.site.Entry.ID, Name: r.Name, ID: r.Handle(k.site.Entry.ID).String(),
@@ -177,13 +177,13 @@ func (s *Admin) describe(ctx context.Context, k storedRecord, names map[string]s
 		}
 		d.Fences = append(d.Fences, shown)
 	}
-	work, err := s.work(ctx, k)
+	work, err := ad.work(ctx, k)
 	d.Work = work
 	return d, err
 }
 
 // work returns the operation in progress for a record, or nil.
-func (s *Admin) work(ctx context.Context, k storedRecord) (*volumeapi.Work, error) {
+func (ad *Admin) work(ctx context.Context, k storedRecord) (*volumeapi.Work, error) {
 	w := volumeapi.Work{}
 	switch r := k.record; {
 	case r.State == record.Deleting:
@@ -191,13 +191,13 @@ func (s *Admin) work(ctx context.Context, k storedRecord) (*volumeapi.Work, erro
 	case r.State == record.Creating:
 		w.What = "being created"
 		if r.Kind == record.KindVolume && r.Origin != nil {
-			if c, err := s.Backend.Condition(ctx, k.site, r); err == nil {
+			if c, err := ad.Backend.Condition(ctx, k.site, r); err == nil {
 				w.What, w.Copy = c.Message, c.Copy
 			}
 		}
 	case r.Flatten:
 		w.What = "waiting to be flattened"
-		if done, total := s.cleaner.flattener.progress(k.key); total > 0 {
+		if done, total := ad.cleaner.flattener.progress(k.key); total > 0 {
 			w.What = fmt.Sprintf("being flattened: %d %% done", done*100/total)
 		}
 		return &w, nil // a flatten operation holds no lease

@@ -149,15 +149,15 @@ func (j *janitor) take() []*chores {
 
 // Clean does the background work until ctx is done. It starts with the work that earlier processes left, on the clusters for which the
 // service has its own credentials.
-func (s *Cleaner) Clean(ctx context.Context) error {
+func (cl *Cleaner) Clean(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.flattenClones(ctx) })
-	group.Go(func() error { return s.runJanitor(ctx) })
+	group.Go(func() error { return cl.flattenClones(ctx) })
+	group.Go(func() error { return cl.runJanitor(ctx) })
 	return group.Wait()
 }
 
-func (s *Cleaner) runJanitor(ctx context.Context) error {
-	s.findLeftoverChores(ctx)
+func (cl *Cleaner) runJanitor(ctx context.Context) error {
+	cl.findLeftoverChores(ctx)
 	ticker := time.NewTicker(choreScanInterval)
 	defer ticker.Stop()
 	for {
@@ -165,68 +165,68 @@ func (s *Cleaner) runJanitor(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
-			s.findLeftoverChores(ctx)
-		case <-s.janitor.woken:
-			s.tidy(ctx)
+			cl.findLeftoverChores(ctx)
+		case <-cl.janitor.woken:
+			cl.tidy(ctx)
 		}
 	}
 }
 
 // tidy does the pending background work, except flattening.
-func (s *Cleaner) tidy(ctx context.Context) {
-	for _, c := range s.janitor.take() {
-		s.clean(ctx, c)
+func (cl *Cleaner) tidy(ctx context.Context) {
+	for _, c := range cl.janitor.take() {
+		cl.clean(ctx, c)
 	}
 }
 
 // findLeftoverChores finds the chores that earlier processes left.
-func (s *Cleaner) findLeftoverChores(ctx context.Context) {
-	clusters, err := s.Clusters.Clusters()
+func (cl *Cleaner) findLeftoverChores(ctx context.Context) {
+	clusters, err := cl.Clusters.Clusters()
 	if err != nil {
-		s.Log.Error("the background cleanup cannot start", logging.KeyError, err)
+		cl.Log.Error("the background cleanup cannot start", logging.KeyError, err)
 		return
 	}
 	for _, cluster := range clusters {
-		site, err := s.connect(ctx, cluster.ID, nil)
+		site, err := cl.connect(ctx, cluster.ID, nil)
 		if err != nil {
-			s.Log.Warn("cannot connect to the cluster to clean up incomplete volumes; "+
+			cl.Log.Warn("cannot connect to the cluster to clean up incomplete volumes; "+
 				"the cleanup will run the next time a volume is deleted there", "cluster", cluster.ID,
 				logging.KeyError, err)
 			continue
 		}
-		s.janitor.wake(site)
-		keys, err := s.filterVolumes(ctx, site, func(r *record.Record) bool { return r.Flatten && r.State == record.Ready })
+		cl.janitor.wake(site)
+		keys, err := cl.filterVolumes(ctx, site, func(r *record.Record) bool { return r.Flatten && r.State == record.Ready })
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot list the clones that need flattening", "cluster", cluster.ID, logging.KeyError, err)
+			cl.Log.Warn("cannot list the clones that need flattening", "cluster", cluster.ID, logging.KeyError, err)
 		}
 		for _, key := range keys {
-			s.flattener.enqueue(site, key)
+			cl.flattener.enqueue(site, key)
 		}
 	}
 }
 
 // reconnect reconnects to a site with the service's own credentials, if it has any. The connection of the original call may have been
 // blocklisted since (record.Evict).
-func (s *Cleaner) reconnect(ctx context.Context, site clustermap.Site) clustermap.Site {
-	if own, err := s.connect(ctx, site.Entry.ID, nil); err == nil {
+func (cl *Cleaner) reconnect(ctx context.Context, site clustermap.Site) clustermap.Site {
+	if own, err := cl.connect(ctx, site.Entry.ID, nil); err == nil {
 		return own
 	}
 	return site
 }
 
 // clean does the chores of one cluster one at a time, so that it does not starve CSI calls.
-func (s *Cleaner) clean(ctx context.Context, c *chores) {
+func (cl *Cleaner) clean(ctx context.Context, c *chores) {
 	if c.failed {
-		c.site = s.reconnect(ctx, c.site)
+		c.site = cl.reconnect(ctx, c.site)
 	}
 	for _, o := range c.lateCreates {
-		s.logChoreError(ctx, s.rollBack(ctx, c.site, o), "roll back a volume or snapshot creation whose lock expired", o.record.Name)
+		cl.logChoreError(ctx, cl.rollBack(ctx, c.site, o), "roll back a volume or snapshot creation whose lock expired", o.record.Name)
 	}
 	for _, handle := range c.relieve {
-		keys, err := s.clonesOf(ctx, c.site, handle)
-		s.logChoreError(ctx, err, "list clones", handle)
+		keys, err := cl.clonesOf(ctx, c.site, handle)
+		cl.logChoreError(ctx, err, "list clones", handle)
 		for _, key := range keys {
-			s.flattener.enqueue(c.site, key)
+			cl.flattener.enqueue(c.site, key)
 		}
 	}
 	if !c.reap {
@@ -234,10 +234,10 @@ func (s *Cleaner) clean(ctx context.Context, c *chores) {
 	}
 	bounded, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
-	more, err := s.Backend.Reap(bounded, c.site, s.deleted(c))
-	s.logChoreError(ctx, err, "free the space of deleted volumes", string(c.site.Entry.ID))
+	more, err := cl.Backend.Reap(bounded, c.site, cl.deleted(c))
+	cl.logChoreError(ctx, err, "free the space of deleted volumes", string(c.site.Entry.ID))
 	if (more || c.recheck || err != nil) && ctx.Err() == nil {
-		s.retryOnce(c.site, err, "reap", func() { s.janitor.wake(c.site) })
+		cl.retryOnce(c.site, err, "reap", func() { cl.janitor.wake(c.site) })
 	}
 }
 
@@ -245,21 +245,21 @@ func (s *Cleaner) clean(ctx context.Context, c *chores) {
 //
 // While a record exists, its image may be moving to the trash, and librbd fails if the image is removed during the move. So an image that
 // another process moved to the trash counts as deleted only once a later listing of the records shows that its record is gone.
-func (s *Cleaner) deleted(c *chores) func(context.Context, string) (bool, error) {
-	known := s.janitor.takeUnknownTrash(c.site.Entry.ID)
+func (cl *Cleaner) deleted(c *chores) func(context.Context, string) (bool, error) {
+	known := cl.janitor.takeUnknownTrash(c.site.Entry.ID)
 	var recorded map[string]bool
 	return func(ctx context.Context, incarnation string) (bool, error) {
 		if c.deleted[incarnation] {
 			return true, nil
 		}
 		if !known[incarnation] {
-			s.janitor.addUnknownTrash(c.site.Entry.ID, incarnation)
+			cl.janitor.addUnknownTrash(c.site.Entry.ID, incarnation)
 			c.recheck = true
 			return false, nil
 		}
 		if recorded == nil {
 			var err error
-			if recorded, err = s.incarnations(ctx, c.site); err != nil {
+			if recorded, err = cl.incarnations(ctx, c.site); err != nil {
 				return false, err
 			}
 		}
@@ -268,10 +268,10 @@ func (s *Cleaner) deleted(c *chores) func(context.Context, string) (bool, error)
 }
 
 // retry schedules a chore again after the pause. err is the chore's error, if it failed.
-func (s *Cleaner) retry(site clustermap.Site, err error, query func()) {
-	time.AfterFunc(s.LookAgain, func() {
+func (cl *Cleaner) retry(site clustermap.Site, err error, query func()) {
+	time.AfterFunc(cl.LookAgain, func() {
 		if err != nil {
-			s.janitor.markFailed(site)
+			cl.janitor.markFailed(site)
 		}
 		query()
 	})
@@ -279,28 +279,28 @@ func (s *Cleaner) retry(site clustermap.Site, err error, query func()) {
 
 // retryOnce is like retry, but for a chore that other callers may also schedule. It keeps only one retry pending, because every failure
 // would otherwise start its own endless series of retries.
-func (s *Cleaner) retryOnce(site clustermap.Site, err error, what string, query func()) {
+func (cl *Cleaner) retryOnce(site clustermap.Site, err error, what string, query func()) {
 	what = string(site.Entry.ID) + " " + what
-	if !s.janitor.markScheduled(what) {
+	if !cl.janitor.markScheduled(what) {
 		return
 	}
-	s.retry(site, err, func() {
-		s.janitor.clearScheduled(what)
+	cl.retry(site, err, func() {
+		cl.janitor.clearScheduled(what)
 		query()
 	})
 }
 
-func (s *Cleaner) logChoreError(ctx context.Context, err error, what, of string) {
+func (cl *Cleaner) logChoreError(ctx context.Context, err error, what, of string) {
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("a background task failed and will be retried", logging.KeyDriver, s.Backend.Driver(), "work", what, "of", of,
+		cl.Log.Warn("a background task failed and will be retried", logging.KeyDriver, cl.Backend.Driver(), "work", what, "of", of,
 			logging.KeyError, err)
 	}
 }
 
 // incarnations returns the incarnations of all volumes that have a record, under any entry of the cluster map. An unreadable record is an
 // error, because it could belong to any incarnation.
-func (s *Cleaner) incarnations(ctx context.Context, site clustermap.Site) (map[string]bool, error) {
-	store := s.store(site)
+func (cl *Cleaner) incarnations(ctx context.Context, site clustermap.Site) (map[string]bool, error) {
+	store := cl.store(site)
 	keys, err := store.Keys(ctx)
 	if err != nil {
 		return nil, err

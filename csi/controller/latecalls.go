@@ -51,29 +51,29 @@ func (j *janitor) addLateCreate(site clustermap.Site, c creation) {
 
 // recheckCreation schedules checks after a failed creation, unless the creation was undone under its lease. It does so for every kind of
 // error, because interference by another controller can cause any error.
-func (s *Cleaner) recheckCreation(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
-	s.scheduleRecheck(ctx, site, held, creation{key: key, record: *held.Record})
+func (cl *Cleaner) recheckCreation(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
+	cl.scheduleRecheck(ctx, site, held, creation{key: key, record: *held.Record})
 }
 
 // recheckExpansion is like recheckCreation, but for a failed expansion.
-func (s *Cleaner) recheckExpansion(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
-	s.scheduleRecheck(ctx, site, held, creation{key: key, record: *held.Record, preexisting: true})
+func (cl *Cleaner) recheckExpansion(ctx context.Context, site clustermap.Site, key string, held *record.Held) {
+	cl.scheduleRecheck(ctx, site, held, creation{key: key, record: *held.Record, preexisting: true})
 }
 
-func (s *Cleaner) scheduleRecheck(ctx context.Context, site clustermap.Site, held *record.Held, c creation) {
+func (cl *Cleaner) scheduleRecheck(ctx context.Context, site clustermap.Site, held *record.Held, c creation) {
 	if held.Ended() {
 		return
 	}
 	c.entry = site.Entry
-	s.janitor.addLateCreate(site, c)
-	if s.Backend.Driver() != storage.CephFS || c.record.Kind != record.KindVolume {
+	cl.janitor.addLateCreate(site, c)
+	if cl.Backend.Driver() != storage.CephFS || c.record.Kind != record.KindVolume {
 		return
 	}
 	held.Release(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), repairTimeout)
 	defer cancel()
-	if err := s.restoreQuota(ctx, site, c); err != nil {
-		s.Log.Warn("cannot read the size of a volume; will retry", logging.KeyDriver, s.Backend.Driver(), logging.KeyName, c.record.Name,
+	if err := cl.restoreQuota(ctx, site, c); err != nil {
+		cl.Log.Warn("cannot read the size of a volume; will retry", logging.KeyDriver, cl.Backend.Driver(), logging.KeyName, c.record.Name,
 			logging.KeyError, err)
 	}
 }
@@ -83,18 +83,18 @@ func (s *Cleaner) scheduleRecheck(ctx context.Context, site clustermap.Site, hel
 // A controller that lost its lease may send `fs subvolume resize` late. That command sets the old size even if another controller has
 // raised the quota since, because no_shrink only compares the size with the used space. restoreQuota runs on the controller that sent the
 // late command. The manager handles each client's commands in order, so restoreQuota always takes effect after that command.
-func (s *Cleaner) restoreQuota(ctx context.Context, site clustermap.Site, c creation) error {
+func (cl *Cleaner) restoreQuota(ctx context.Context, site clustermap.Site, c creation) error {
 	unlike := func(r *record.Record) bool {
 		return r.Incarnation != c.record.Incarnation || r.State != record.Ready || r.ReadOnly
 	}
-	have, err := s.store(site).Read(ctx, c.key)
+	have, err := cl.store(site).Read(ctx, c.key)
 	if errors.Is(err, fault.NotFound) || err == nil && unlike(have) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	work, held, err := s.store(site).Hold(ctx, c.key)
+	work, held, err := cl.store(site).Hold(ctx, c.key)
 	if errors.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -105,37 +105,37 @@ func (s *Cleaner) restoreQuota(ctx context.Context, site clustermap.Site, c crea
 	if unlike(held.Record) {
 		return nil
 	}
-	_, err = s.Backend.Expand(work, site, held.Record, held.Record.Size)
+	_, err = cl.Backend.Expand(work, site, held.Record, held.Record.Size)
 	return held.Outcome(err)
 }
 
 // rollBack removes the objects that a create operation left behind, unless their record still exists.
-func (s *Cleaner) rollBack(ctx context.Context, site clustermap.Site, c creation) error {
+func (cl *Cleaner) rollBack(ctx context.Context, site clustermap.Site, c creation) error {
 	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
 	site.Entry = c.entry
-	store, remove := s.store(site), s.Backend.Delete
+	store, remove := cl.store(site), cl.Backend.Delete
 	switch c.record.Kind {
 	case record.KindSnapshot:
-		store, remove = s.snapshots(site), s.Backend.DeleteSnapshot
+		store, remove = cl.snapshots(site), cl.Backend.DeleteSnapshot
 	case record.KindGroup:
-		store = s.groups(site)
+		store = cl.groups(site)
 		remove = func(ctx context.Context, site clustermap.Site, r *record.Record) error {
-			return s.dropMembers(ctx, site, r)
+			return cl.dropMembers(ctx, site, r)
 		}
 	}
 	have, err := store.Read(ctx, c.key)
 	switch {
 	case err == nil && have.Incarnation == c.record.Incarnation:
 		// The record exists, so its owner is responsible for the volume. Only the effects of a late call need to be repaired here.
-		if s.Backend.Driver() == storage.CephFS && c.record.Kind == record.KindVolume {
-			err = s.restoreQuota(ctx, site, c)
+		if cl.Backend.Driver() == storage.CephFS && c.record.Kind == record.KindVolume {
+			err = cl.restoreQuota(ctx, site, c)
 		}
 	case c.preexisting && errors.Is(err, fault.NotFound):
 		err = nil
 	case !c.preexisting && (err == nil || errors.Is(err, fault.NotFound)):
 		err = remove(ctx, site, &c.record)
-		s.janitor.wake(site, c.record.Incarnation)
+		cl.janitor.wake(site, c.record.Incarnation)
 	}
 	if err == nil { // a failed check does not count towards lateCheckCount
 		c.checks++
@@ -144,10 +144,10 @@ func (s *Cleaner) rollBack(ctx context.Context, site clustermap.Site, c creation
 	}
 	switch {
 	case c.failed >= maxFailedChecks:
-		s.Log.Warn("cannot check whether a timed-out create request left data behind; giving up: run `holdfast volume orphans`",
-			logging.KeyDriver, s.Backend.Driver(), logging.KeyName, c.record.Name, logging.KeyVolume, c.record.BackendName(), logging.KeyError, err)
+		cl.Log.Warn("cannot check whether a timed-out create request left data behind; giving up: run `holdfast volume orphans`",
+			logging.KeyDriver, cl.Backend.Driver(), logging.KeyName, c.record.Name, logging.KeyVolume, c.record.BackendName(), logging.KeyError, err)
 	case c.checks < lateCheckCount:
-		s.retry(site, err, func() { s.janitor.addLateCreate(site, c) })
+		cl.retry(site, err, func() { cl.janitor.addLateCreate(site, c) })
 	}
 	return err
 }

@@ -116,8 +116,8 @@ func (p *pager[E]) add(ctx context.Context, id storage.ClusterID, from string) e
 }
 
 // logDamaged logs a record that is skipped because it cannot be read.
-func (s *catalog) logDamaged(key string, err error) {
-	s.Log.Error("skipped a volume record that cannot be read", logging.KeyDriver, s.Backend.Driver(), "key", key, logging.KeyError, err)
+func (cat *catalog) logDamaged(key string, err error) {
+	cat.Log.Error("skipped a volume record that cannot be read", logging.KeyDriver, cat.Backend.Driver(), "key", key, logging.KeyError, err)
 }
 
 // entries converts records to list entries. It skips volumes that are being created, or that belong to another entry of the cluster map.
@@ -163,11 +163,11 @@ func publishedNodes(r *record.Record) []string {
 }
 
 // condition returns a volume's condition, from its record and from the backend.
-func (s *catalog) condition(ctx context.Context, site clustermap.Site, r *record.Record) (*csi.VolumeCondition, error) {
+func (cat *catalog) condition(ctx context.Context, site clustermap.Site, r *record.Record) (*csi.VolumeCondition, error) {
 	if r.State == record.Deleting {
 		return &csi.VolumeCondition{Abnormal: true, Message: "the volume is being deleted"}, nil
 	}
-	c, err := s.Backend.Condition(ctx, site, r)
+	c, err := cat.Backend.Condition(ctx, site, r)
 	if err != nil {
 		return nil, err
 	}

@@ -54,15 +54,15 @@ func (s *Server) listOne(ctx context.Context, id string, request *csi.ListSnapsh
 
 // clonesOf returns the keys of the volumes that share data with snapshots of the volume with
 // this handle.
-func (s *catalog) clonesOf(ctx context.Context, site clustermap.Site, volume string) ([]string, error) {
-	return s.filterVolumes(ctx, site, func(r *record.Record) bool {
+func (cat *catalog) clonesOf(ctx context.Context, site clustermap.Site, volume string) ([]string, error) {
+	return cat.filterVolumes(ctx, site, func(r *record.Record) bool {
 		return r.State == record.Ready && r.Depth > 0 && r.Encryption == nil && r.Origin != nil && r.Origin.Volume == volume
 	})
 }
 
 // filterVolumes returns the keys of the volumes for which want returns true.
-func (s *catalog) filterVolumes(ctx context.Context, site clustermap.Site, want func(*record.Record) bool) ([]string, error) {
-	store := s.store(site)
+func (cat *catalog) filterVolumes(ctx context.Context, site clustermap.Site, want func(*record.Record) bool) ([]string, error) {
+	store := cat.store(site)
 	keys, err := store.Keys(ctx)
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (s *catalog) filterVolumes(ctx context.Context, site clustermap.Site, want 
 	var found []string
 	for len(keys) > 0 {
 		n := min(len(keys), batch)
-		records, err := store.ReadAll(ctx, keys[:n], s.logDamaged)
+		records, err := store.ReadAll(ctx, keys[:n], cat.logDamaged)
 		if err != nil {
 			return nil, err
 		}

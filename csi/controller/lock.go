@@ -19,18 +19,18 @@ type lockEnabler interface {
 // enableLock needs a volume that has at most one writer. It stores the mark first, because the volume's snapshots may be older than their
 // own marks. A failure only makes backups and mirrors read more. Holdfast's drivers start when a take-over from Rook is final, so this
 // never changes an image that Rook could get back.
-func (s *catalog) enableLock(ctx context.Context, site clustermap.Site, held *record.Held) {
-	backend, ok := s.Backend.(lockEnabler)
+func (cat *catalog) enableLock(ctx context.Context, site clustermap.Site, held *record.Held) {
+	backend, ok := cat.Backend.(lockEnabler)
 	if !ok || len(held.Record.Published) > 0 {
 		return
 	}
 	err := backend.EnableLock(ctx, site, held.Record, func() error {
-		s.log(held.Record).Info("enabling the feature exclusive-lock, so that the differences between snapshots are exact")
-		held.Record.Context[volumeid.LockedSince] = s.Now().UTC().Format(time.RFC3339Nano)
+		cat.log(held.Record).Info("enabling the feature exclusive-lock, so that the differences between snapshots are exact")
+		held.Record.Context[volumeid.LockedSince] = cat.Now().UTC().Format(time.RFC3339Nano)
 		return held.Save(ctx)
 	})
 	if err != nil {
-		s.log(held.Record).Warn("cannot enable the feature exclusive-lock", logging.KeyError, err)
+		cat.log(held.Record).Warn("cannot enable the feature exclusive-lock", logging.KeyError, err)
 	}
 }
 

@@ -24,13 +24,13 @@ type UnknownLostObserver interface {
 	LostUnknown(driver storage.Driver)
 }
 
-func (s *OrphanSearch) reportLost() {
-	summary := s.Summary()
+func (search *OrphanSearch) reportLost() {
+	summary := search.Summary()
 	known := summary.LostKnown || summary.Lost > 0
-	if observer, ok := s.LostCounts.(UnknownLostObserver); ok && !known {
-		observer.LostUnknown(s.Backend.Driver())
-	} else if s.LostCounts != nil && (known || summary.LostResolved > 0) {
-		s.LostCounts.Lost(s.Backend.Driver(), summary.Lost)
+	if observer, ok := search.LostCounts.(UnknownLostObserver); ok && !known {
+		observer.LostUnknown(search.Backend.Driver())
+	} else if search.LostCounts != nil && (known || summary.LostResolved > 0) {
+		search.LostCounts.Lost(search.Backend.Driver(), summary.Lost)
 	}
 }
 
@@ -92,9 +92,9 @@ func (c *census) lostByCluster() map[storage.ClusterID][]lostRecord {
 }
 
 // removedClusters returns the clusters with a loss that are no longer in the cluster map.
-func (s *OrphanSearch) removedClusters() (removed []storage.ClusterID) {
-	entries, err := s.Clusters.Clusters()
-	for cluster := range s.census.lostByCluster() {
+func (search *OrphanSearch) removedClusters() (removed []storage.ClusterID) {
+	entries, err := search.Clusters.Clusters()
+	for cluster := range search.census.lostByCluster() {
 		if err == nil && !slices.ContainsFunc(entries, func(e clustermap.Cluster) bool { return e.ID == cluster }) {
 			removed = append(removed, cluster)
 		}
@@ -103,32 +103,34 @@ func (s *OrphanSearch) removedClusters() (removed []storage.ClusterID) {
 }
 
 // isAnyLossResolved reports whether a lost volume or snapshot has been deleted or has its data again. It reads only the lost records.
-func (s *OrphanSearch) isAnyLossResolved(ctx context.Context) bool {
-	if len(s.removedClusters()) > 0 {
+func (search *OrphanSearch) isAnyLossResolved(ctx context.Context) bool {
+	if len(search.removedClusters()) > 0 {
 		return true
 	}
-	for cluster, lost := range s.census.lostByCluster() {
-		site, err := s.connect(ctx, cluster, nil)
+	for cluster, lost := range search.census.lostByCluster() {
+		site, err := search.connect(ctx, cluster, nil)
 		remaining := lost
 		if err == nil {
-			remaining, err = s.recheckLost(ctx, site, lost)
+			remaining, err = search.recheckLost(ctx, site, lost)
 		}
 		if len(remaining) < len(lost) {
 			return true
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot check the volumes whose data is missing", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
+			search.Log.Warn("cannot check the volumes whose data is missing", logging.KeyDriver, search.Backend.Driver(), logging.KeyError, err)
 		}
 	}
 	return false
 }
 
 // recheckLost returns the records that are still lost, including those that cannot be checked.
-func (s *OrphanSearch) recheckLost(ctx context.Context, site clustermap.Site, lost []lostRecord) (remaining []lostRecord, failed error) {
+func (search *OrphanSearch) recheckLost(
+	ctx context.Context, site clustermap.Site, lost []lostRecord,
+) (remaining []lostRecord, failed error) {
 	var read []lostRecord
 	var records []*record.Record
 	for _, l := range lost {
-		switch r, err := s.storeFor(site, l.kind).Read(ctx, l.key); {
+		switch r, err := search.storeFor(site, l.kind).Read(ctx, l.key); {
 		case errors.Is(err, fault.NotFound) || err == nil && r.Incarnation != l.incarnation:
 		case err != nil:
 			remaining, failed = append(remaining, l), err
@@ -136,7 +138,7 @@ func (s *OrphanSearch) recheckLost(ctx context.Context, site clustermap.Site, lo
 			read, records = append(read, l), append(records, r)
 		}
 	}
-	for i, presence := range s.Backend.Present(ctx, site, records) {
+	for i, presence := range search.Backend.Present(ctx, site, records) {
 		if presence != nil {
 			remaining = append(remaining, read[i])
 		}

@@ -26,15 +26,15 @@ type notedLoss struct {
 }
 
 // noteLost updates a cluster's list of losses. After a failure, or while the list is not empty, WatchOrphans repeats that.
-func (s *OrphanSearch) noteLost(ctx context.Context, site clustermap.Site) {
+func (search *OrphanSearch) noteLost(ctx context.Context, site clustermap.Site) {
 	cluster := site.Entry.ID
 	notes := site.Cluster.Notes(config.PoolRecords, config.NamespaceLost)
-	name := string(s.Backend.Driver()) + "/" + site.Entry.RadosNamespace // not the entry's ID, which the administrator may change
-	lost := s.census.lostByCluster()[cluster]
+	name := string(search.Backend.Driver()) + "/" + site.Entry.RadosNamespace // not the entry's ID, which the administrator may change
+	lost := search.census.lostByCluster()[cluster]
 	old, err := notes.Read(ctx, name)
 	if err == nil || errors.Is(err, fault.NotFound) {
 		if lost, err = withNoted(lost, old, cluster), nil; len(lost) > 0 {
-			lost, _ = s.recheckLost(ctx, site, lost) // a record that cannot be checked stays listed
+			lost, _ = search.recheckLost(ctx, site, lost) // a record that cannot be checked stays listed
 		}
 		if now := encodeLosses(lost); !bytes.Equal(now, old) {
 			err = notes.Swap(ctx, name, old, now)
@@ -44,9 +44,10 @@ func (s *OrphanSearch) noteLost(ctx context.Context, site clustermap.Site) {
 		lost, err = nil, nil
 	}
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("cannot list the lost volumes in the cluster; will retry", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
+		search.Log.Warn("cannot list the lost volumes in the cluster; will retry", logging.KeyDriver, search.Backend.Driver(), logging.KeyError,
+			err)
 	}
-	s.census.setNoted(cluster, err != nil || len(lost) > 0)
+	search.census.setNoted(cluster, err != nil || len(lost) > 0)
 }
 
 // withNoted adds the entries of a stored list. A damaged list counts as empty, and is replaced.
@@ -76,13 +77,13 @@ func encodeLosses(lost []lostRecord) []byte {
 }
 
 // refreshLostNotes updates the lists that are not known to be empty.
-func (s *OrphanSearch) refreshLostNotes(ctx context.Context) {
-	s.census.mu.Lock()
-	clusters := slices.Clone(s.census.noted)
-	s.census.mu.Unlock()
+func (search *OrphanSearch) refreshLostNotes(ctx context.Context) {
+	search.census.mu.Lock()
+	clusters := slices.Clone(search.census.noted)
+	search.census.mu.Unlock()
 	for _, cluster := range clusters {
-		if site, err := s.connect(ctx, cluster, nil); err == nil { // otherwise the search reports the error
-			s.noteLost(ctx, site)
+		if site, err := search.connect(ctx, cluster, nil); err == nil { // otherwise the search reports the error
+			search.noteLost(ctx, site)
 		}
 	}
 }

@@ -105,7 +105,8 @@ func TestALostSnapshotIsReported(t *testing.T) {
 	if found := b.orphans(t); len(found) != 1 || !found[0].Lost || found[0].Kept == "" {
 		t.Errorf("right after its creation: %+v", found)
 	}
-	if found, err := b.Admin.Pending(t.Context(), "s"); err != nil || len(found) != 1 || !strings.Contains(found[0].Reasons[0].What, "missing") {
+	if found, err := b.Admin.Pending(t.Context(), "s"); err != nil || len(found) != 1 || !strings.Contains(found[0].Reasons[0].What,
+		"missing") {
 		t.Errorf("why-pending: %+v, %v", found, err)
 	}
 	later := b.patient(t)
@@ -289,7 +290,8 @@ func TestALostVolumeInAForbiddenPoolStaysCounted(t *testing.T) {
 	b.orphans(t)
 	b.failing("Images.", fault.Denied)
 	found, err := b.Orphans.Orphans(t.Context())
-	if err != nil || len(found.Orphans) > 0 || !strings.Contains(strings.Join(found.Problems, "\n"), `volume "v"`) || b.Orphans.Summary().Lost != 1 {
+	if err != nil || len(found.Orphans) > 0 || !strings.Contains(strings.Join(found.Problems, "\n"), `volume "v"`) ||
+		b.Orphans.Summary().Lost != 1 {
 		t.Errorf("got %+v, %v and %+v", found, err, b.Orphans.Summary())
 	}
 	restarted := b.another(t)
@@ -369,7 +371,8 @@ func TestALostVolumeStaysCountedWhileItsRecordIsLeasedOrDamaged(t *testing.T) {
 	b.orphans(t)
 	expect := func(when string) {
 		t.Helper()
-		if found, err := b.Orphans.Orphans(t.Context()); err != nil || len(found.Orphans) > 0 || b.Orphans.Summary().Lost != 1 || b.Orphans.Summary().LostKnown {
+		if found, err := b.Orphans.Orphans(t.Context()); err != nil || len(found.Orphans) > 0 || b.Orphans.Summary().Lost != 1 ||
+			b.Orphans.Summary().LostKnown {
 			t.Errorf("%s: got %+v, %v and %+v", when, found, err, b.Orphans.Summary())
 		}
 	}

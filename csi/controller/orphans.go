@@ -40,27 +40,27 @@ type orphan struct {
 }
 
 // Orphans searches every cluster in the cluster map for orphans.
-func (s *OrphanSearch) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
+func (search *OrphanSearch) Orphans(ctx context.Context) (volumeapi.Orphans, error) {
 	var found volumeapi.Orphans
-	list, problems, err := s.search(ctx)
+	list, problems, err := search.search(ctx)
 	for _, o := range list {
 		found.Orphans = append(found.Orphans, o.Orphan)
 	}
 	found.Problems = problems
 	if err == nil {
-		s.count(found.Orphans)
+		search.count(found.Orphans)
 	}
 	return found, err
 }
 
 // DeleteOrphans deletes each object in ids that is still an orphan of this driver.
-func (s *OrphanSearch) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error) {
+func (search *OrphanSearch) DeleteOrphans(ctx context.Context, ids []string) ([]volumeapi.Deletion, error) {
 	var done []volumeapi.Deletion
-	mine := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, string(s.Backend.Driver())+"/") })
+	mine := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, string(search.Backend.Driver())+"/") })
 	if len(mine) == 0 {
 		return nil, nil
 	}
-	list, _, err := s.search(ctx)
+	list, _, err := search.search(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -75,27 +75,27 @@ func (s *OrphanSearch) DeleteOrphans(ctx context.Context, ids []string) ([]volum
 			continue
 		}
 		outcome := volumeapi.Deletion{ID: o.ID}
-		if err := s.deleteOrphan(ctx, o); err != nil {
+		if err := search.deleteOrphan(ctx, o); err != nil {
 			outcome.Error = err.Error()
 		} else {
-			s.census.forgetLost(o.ID)
-			s.Log.Info("orphan deleted", logging.KeyDriver, o.Driver, "kind", o.Kind, logging.KeyName, o.Name, "where", o.Where)
+			search.census.forgetLost(o.ID)
+			search.Log.Info("orphan deleted", logging.KeyDriver, o.Driver, "kind", o.Kind, logging.KeyName, o.Name, "where", o.Where)
 		}
 		done = append(done, outcome)
 	}
-	s.recount(list, done)
+	search.recount(list, done)
 	return done, nil
 }
 
 // recount subtracts the deleted orphans from the result of the last orphan search.
-func (s *OrphanSearch) recount(list []orphan, done []volumeapi.Deletion) {
+func (search *OrphanSearch) recount(list []orphan, done []volumeapi.Deletion) {
 	var left []volumeapi.Orphan
 	for _, o := range list {
 		if !slices.ContainsFunc(done, func(d volumeapi.Deletion) bool { return d.ID == o.ID && d.Error == "" }) {
 			left = append(left, o.Orphan)
 		}
 	}
-	s.count(left)
+	search.count(left)
 }
 
 // order returns the sort rank of an orphan, so that snapshots come before their volumes.
@@ -120,20 +120,20 @@ type survey struct {
 }
 
 // search finds the orphans. The problems result lists the parts of the clusters that could not be read.
-func (s *OrphanSearch) search(ctx context.Context) (list []orphan, problems []string, err error) {
+func (search *OrphanSearch) search(ctx context.Context) (list []orphan, problems []string, err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {
-			s.census.recordFailure()
-			s.reportLost()
+			search.census.recordFailure()
+			search.reportLost()
 		}
 	}()
 	var surveys []*survey
-	problems, err = s.eachSite(ctx, func(site clustermap.Site) (err error) {
+	problems, err = search.eachSite(ctx, func(site clustermap.Site) (err error) {
 		v := &survey{site: site}
 		if v.fsid, err = site.Cluster.FSID(ctx); err != nil {
 			return err
 		}
-		v.holdings, err = s.Backend.Holdings(ctx, site)
+		v.holdings, err = search.Backend.Holdings(ctx, site)
 		v.listed, v.trash = err == nil, indexTrash(v.holdings)
 		surveys = append(surveys, v)
 		return err
@@ -143,25 +143,25 @@ func (s *OrphanSearch) search(ctx context.Context) (list []orphan, problems []st
 	}
 	reachedAll := len(problems) == 0
 	for _, v := range surveys { // read the records only after listing all objects; see the top of this file
-		if v.records, err = s.read(ctx, v.site); err != nil {
+		if v.records, err = search.read(ctx, v.site); err != nil {
 			return nil, nil, err
 		}
-		earlier, err := s.readEarlier(ctx, v.site)
+		earlier, err := search.readEarlier(ctx, v.site)
 		if err != nil {
 			return nil, nil, err
 		}
 		maps.Copy(v.records.involved, earlier.involved)
 		problems = append(append(problems, v.records.damaged...), earlier.damaged...)
 		for _, what := range v.holdings.Refused {
-			problems = append(problems, fmt.Sprintf("%s: cluster %s: %s %s", s.Backend.Driver(), v.site.Entry.ID, volumeapi.NoPermission, what))
+			problems = append(problems, fmt.Sprintf("%s: cluster %s: %s %s", search.Backend.Driver(), v.site.Entry.ID, volumeapi.NoPermission, what))
 		}
 	}
 	for _, v := range surveys {
-		unknown, err := s.unrecordedOrphans(ctx, v, surveys, problems)
+		unknown, err := search.unrecordedOrphans(ctx, v, surveys, problems)
 		if err != nil {
 			return nil, nil, err
 		}
-		stale, err := s.stale(ctx, v)
+		stale, err := search.stale(ctx, v)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -173,26 +173,26 @@ func (s *OrphanSearch) search(ctx context.Context) (list []orphan, problems []st
 	slices.SortFunc(list, func(a, b orphan) int { return strings.Compare(a.ID, b.ID) })
 	// Two entries of the cluster map may refer to the same cluster.
 	list = slices.CompactFunc(list, func(a, b orphan) bool { return a.ID == b.ID })
-	s.census.recordLost(surveys, list, reachedAll, s.removedClusters())
+	search.census.recordLost(surveys, list, reachedAll, search.removedClusters())
 	for _, v := range surveys {
-		s.noteLost(ctx, v.site)
+		search.noteLost(ctx, v.site)
 	}
 	return list, problems, nil
 }
 
 // readEarlier reads the records that were written before the site's cluster map entry was given a RADOS namespace. RBD images moved to that
 // namespace with their records, but CephFS subvolumes did not, and would all look like orphans.
-func (s *OrphanSearch) readEarlier(ctx context.Context, site clustermap.Site) (recordSet, error) {
-	if s.Backend.Driver() != storage.CephFS || site.Entry.RadosNamespace == "" || site.Entry.Isolated {
+func (search *OrphanSearch) readEarlier(ctx context.Context, site clustermap.Site) (recordSet, error) {
+	if search.Backend.Driver() != storage.CephFS || site.Entry.RadosNamespace == "" || site.Entry.Isolated {
 		return recordSet{}, nil
 	}
 	site.Entry.RadosNamespace = ""
-	return s.read(ctx, site)
+	return search.read(ctx, site)
 }
 
 // unrecordedOrphans returns the objects in survey v that have no record in any survey. All surveys are checked because two cluster map
 // entries for the same cluster may share a subvolume group but keep separate records.
-func (s *OrphanSearch) unrecordedOrphans(ctx context.Context, v *survey, surveys []*survey, problems []string) ([]orphan, error) {
+func (search *OrphanSearch) unrecordedOrphans(ctx context.Context, v *survey, surveys []*survey, problems []string) ([]orphan, error) {
 	known := func(incarnation string) bool {
 		return slices.ContainsFunc(surveys, func(o *survey) bool { return o.fsid == v.fsid && o.records.involved[incarnation] })
 	}
@@ -203,10 +203,10 @@ func (s *OrphanSearch) unrecordedOrphans(ctx context.Context, v *survey, surveys
 		if known(h.Incarnation) || h.Kind == record.HoldingVolume && h.Kept {
 			continue // the janitor frees a tombstone together with its last snapshot
 		}
-		if h.Kind == record.HoldingTrash && s.Now().Sub(h.Since) < orphanMinAge {
+		if h.Kind == record.HoldingTrash && search.Now().Sub(h.Since) < orphanMinAge {
 			continue // the object is being freed
 		}
-		if err := s.Backend.Look(ctx, v.site, h); err != nil {
+		if err := search.Backend.Look(ctx, v.site, h); err != nil {
 			return nil, err
 		}
 		if h.Gone || h.Kept {
@@ -218,7 +218,7 @@ func (s *OrphanSearch) unrecordedOrphans(ctx context.Context, v *survey, surveys
 				return nil, err
 			}
 		}
-		o := s.orphanOf(v, h)
+		o := search.orphanOf(v, h)
 		switch node := users[h.Incarnation]; {
 		case len(problems) > 0:
 			o.Kept = "it may not be an orphan, because the search for its volume record was incomplete: " + problems[0]
@@ -247,9 +247,9 @@ func claimingNodes(ctx context.Context, site clustermap.Site) (map[string]string
 	return users, nil
 }
 
-func (s *OrphanSearch) orphanOf(v *survey, h *record.Holding) orphan {
+func (search *OrphanSearch) orphanOf(v *survey, h *record.Holding) orphan {
 	o := volumeapi.Orphan{
-		Driver: s.Backend.Driver(), Cluster: v.site.Entry.ID, Name: h.Name, Where: h.Location.String(), Bytes: h.Size,
+		Driver: search.Backend.Driver(), Cluster: v.site.Entry.ID, Name: h.Name, Where: h.Location.String(), Bytes: h.Size,
 		Why: "no volume record refers to it", Touched: h.Since,
 	}
 	switch h.Kind {
@@ -278,17 +278,17 @@ func (s *OrphanSearch) orphanOf(v *survey, h *record.Holding) orphan {
 }
 
 // deleteOrphan deletes an orphan that was just found.
-func (s *OrphanSearch) deleteOrphan(ctx context.Context, o orphan) error {
+func (search *OrphanSearch) deleteOrphan(ctx context.Context, o orphan) error {
 	if o.Kept != "" {
 		return fault.New(fault.Busy, "%s", o.Kept)
 	}
 	if o.kept != nil {
-		return s.deleteStale(ctx, *o.kept)
+		return search.deleteStale(ctx, *o.kept)
 	}
 	// The object can never get a record. The backend checks again that no client has it open.
-	if err := s.Backend.Discard(ctx, o.site, *o.holding); err != nil {
+	if err := search.Backend.Discard(ctx, o.site, *o.holding); err != nil {
 		return err
 	}
-	s.janitor.wake(o.site, o.holding.Incarnation)
+	search.janitor.wake(o.site, o.holding.Incarnation)
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // stale returns the records whose object is gone or whose operation was abandoned.
-func (s *OrphanSearch) stale(ctx context.Context, v *survey) ([]orphan, error) {
+func (search *OrphanSearch) stale(ctx context.Context, v *survey) ([]orphan, error) {
 	site, existing := v.site, map[string]bool{}
 	for _, h := range v.holdings.List {
 		if h.Kind != record.HoldingTrash {
@@ -29,7 +29,7 @@ func (s *OrphanSearch) stale(ctx context.Context, v *survey) ([]orphan, error) {
 		if !ofCluster(k.record, site.Entry.ID) {
 			continue
 		}
-		cause, err := s.staleness(ctx, k, existing, v)
+		cause, err := search.staleness(ctx, k, existing, v)
 		if isLastingRefusal(err) {
 			v.undecided = append(v.undecided, k.orphanID())
 			v.unchecked = append(v.unchecked,
@@ -54,7 +54,7 @@ func (s *OrphanSearch) stale(ctx context.Context, v *survey) ([]orphan, error) {
 			Why: cause.reason, Effect: cause.effect, Lost: cause.lost, Claim: claimOf(k.record), Touched: lease.Changed.UTC(), Bytes: k.record.Size,
 		}
 		o.Recovery = cause.kept
-		recent := s.Now().Sub(lease.Changed) < orphanMinAge
+		recent := search.Now().Sub(lease.Changed) < orphanMinAge
 		if lease.Held || recent && !isStillReady(ctx, k) {
 			if o.Lost {
 				v.undecided = append(v.undecided, o.ID)
@@ -115,7 +115,7 @@ type staleCause struct {
 
 // staleness returns why a record is stale. The caller passes the object names that it listed before reading the record.
 // If the record's object is not among those names, staleness checks again whether it exists.
-func (s *OrphanSearch) staleness(ctx context.Context, k storedRecord, existing map[string]bool, v *survey) (staleCause, error) {
+func (search *OrphanSearch) staleness(ctx context.Context, k storedRecord, existing map[string]bool, v *survey) (staleCause, error) {
 	switch r := k.record; {
 	case v.records.lost(r):
 		return staleCause{
@@ -134,7 +134,7 @@ func (s *OrphanSearch) staleness(ctx context.Context, k storedRecord, existing m
 	case r.ReadOnly || existing[r.BackendName()]:
 		return staleCause{}, nil
 	}
-	missing, err := s.missing(ctx, k)
+	missing, err := search.missing(ctx, k)
 	if err != nil || !missing {
 		return staleCause{}, err
 	}
@@ -212,8 +212,8 @@ func foreignLoss(r *record.Record) string {
 }
 
 // missing reports whether the object of a ready record is gone although the record has not changed.
-func (s *catalog) missing(ctx context.Context, k storedRecord) (bool, error) {
-	if existing := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(existing, record.ErrMissing) {
+func (cat *catalog) missing(ctx context.Context, k storedRecord) (bool, error) {
+	if existing := cat.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; !errors.Is(existing, record.ErrMissing) {
 		return false, existing
 	}
 	now, err := k.store.Read(ctx, k.key)
@@ -224,13 +224,16 @@ func (s *catalog) missing(ctx context.Context, k storedRecord) (bool, error) {
 }
 
 // deleteStale deletes a record and its object under the lease, if the record has not changed.
-func (s *OrphanSearch) deleteStale(ctx context.Context, k storedRecord) error {
+func (search *OrphanSearch) deleteStale(ctx context.Context, k storedRecord) error {
 	lease, err := k.store.Lease(ctx, k.key)
 	if err == nil && lease.Held {
 		return fault.New(fault.Busy, "the controller %s is currently working on this volume or snapshot", lease.Holder)
 	}
 	if err == nil {
-		_, err = keylock.Do(ctx, s.flights, k.key, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.undoStale(ctx, k) })
+		_, err = keylock.Do(ctx, search.flights, k.key, func(ctx context.Context) (struct{}, error) {
+			return struct{}{},
+				search.undoStale(ctx, k)
+		})
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil
@@ -238,7 +241,7 @@ func (s *OrphanSearch) deleteStale(ctx context.Context, k storedRecord) error {
 	return err
 }
 
-func (s *OrphanSearch) undoStale(ctx context.Context, k storedRecord) error {
+func (search *OrphanSearch) undoStale(ctx context.Context, k storedRecord) error {
 	work, held, err := k.store.Hold(ctx, k.key)
 	if err != nil {
 		return err
@@ -252,7 +255,7 @@ func (s *OrphanSearch) undoStale(ctx context.Context, k storedRecord) error {
 		return fault.New(fault.Busy, "%s", reason)
 	}
 	if r.State == record.Ready && r.GroupSnapshot == "" {
-		missing, err := s.missing(work, k)
+		missing, err := search.missing(work, k)
 		if err != nil {
 			return err
 		}
@@ -262,13 +265,13 @@ func (s *OrphanSearch) undoStale(ctx context.Context, k storedRecord) error {
 	}
 	switch {
 	case r.GroupSnapshot != "":
-		err = s.cleaner.dropLost(work, k.site, held)
+		err = search.cleaner.dropLost(work, k.site, held)
 	case r.Kind == record.KindSnapshot:
-		err = s.cleaner.dropSnapshot(work, k.site, held)
+		err = search.cleaner.dropSnapshot(work, k.site, held)
 	case r.Kind == record.KindGroup:
-		err = s.cleaner.dropGroup(work, k.site, held)
+		err = search.cleaner.dropGroup(work, k.site, held)
 	default:
-		err = s.cleaner.finishDelete(work, k.site, held)
+		err = search.cleaner.finishDelete(work, k.site, held)
 	}
 	return held.Outcome(err)
 }

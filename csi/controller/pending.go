@@ -22,25 +22,25 @@ const nearFull = 85
 
 // Pending explains why each volume or snapshot that matches name is missing or unusable. The name may be a CSI name, an ID, a claim's
 // NAMESPACE/NAME or NAME, or a claim's UID. A cluster that cannot be queried gets an entry too.
-func (s *Admin) Pending(ctx context.Context, name string) ([]volumeapi.Pending, error) {
+func (ad *Admin) Pending(ctx context.Context, name string) ([]volumeapi.Pending, error) {
 	var found []volumeapi.Pending
-	clusters, err := s.Clusters.Clusters()
+	clusters, err := ad.Clusters.Clusters()
 	if err != nil {
 		return nil, err
 	}
 	seen := map[string]bool{}
 	for _, c := range clusters {
-		site, err := s.connect(ctx, c.ID, nil)
+		site, err := ad.connect(ctx, c.ID, nil)
 		var all recordSet
 		if err == nil {
-			all, err = s.read(ctx, site)
+			all, err = ad.read(ctx, site)
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		if err != nil {
 			found = append(found, volumeapi.Pending{
-				Name: name, Driver: s.Backend.Driver(), Cluster: c.ID, State: "unknown",
+				Name: name, Driver: ad.Backend.Driver(), Cluster: c.ID, State: "unknown",
 				Reasons: []volumeapi.Reason{{What: fmt.Sprintf("cluster %s cannot be queried: %v", c.ID, err), Next: unreachableAdvice(err)}},
 			})
 			continue
@@ -50,20 +50,20 @@ func (s *Admin) Pending(ctx context.Context, name string) ([]volumeapi.Pending, 
 				continue
 			}
 			seen[k.record.Kind+" "+k.record.Name] = true
-			p, err := s.explain(ctx, k)
+			p, err := ad.explain(ctx, k)
 			if err != nil {
 				return nil, err
 			}
 			found = append(found, p)
 		}
 	}
-	for _, f := range s.refused.all() {
+	for _, f := range ad.refused.all() {
 		if seen[f.kind+" "+f.name] || !matchesName(name, f.name, "", f.owner) {
 			continue
 		}
 		found = append(found, volumeapi.Pending{
-			Name: f.name, Driver: s.Backend.Driver(), Kind: f.kind, State: "unknown", Claim: claimOf(&record.Record{Owner: f.owner}),
-			Reasons: []volumeapi.Reason{s.refusalReason(f)},
+			Name: f.name, Driver: ad.Backend.Driver(), Kind: f.kind, State: "unknown", Claim: claimOf(&record.Record{Owner: f.owner}),
+			Reasons: []volumeapi.Reason{ad.refusalReason(f)},
 		})
 	}
 	return found, nil
@@ -91,8 +91,8 @@ func unreachableAdvice(err error) string {
 }
 
 // refusalReason describes the last failed call.
-func (s *Admin) refusalReason(f refusal) volumeapi.Reason {
-	ago := s.Now().Sub(f.at).Round(time.Second)
+func (ad *Admin) refusalReason(f refusal) volumeapi.Reason {
+	ago := ad.Now().Sub(f.at).Round(time.Second)
 	r := volumeapi.Reason{What: fmt.Sprintf("the last request, %s ago, failed: %v", ago, f.err)}
 	switch {
 	case errors.Is(f.err, fault.Invalid):
@@ -130,7 +130,7 @@ func retryAdvice(owner map[string]string) string {
 }
 
 // explain describes why a volume or snapshot that has a record may be unusable.
-func (s *Admin) explain(ctx context.Context, k storedRecord) (volumeapi.Pending, error) {
+func (ad *Admin) explain(ctx context.Context, k storedRecord) (volumeapi.Pending, error) {
 	r := k.record
 	p := volumeapi.Pending{
 		Name: r.Name, Driver: r.Driver, Cluster: k.site.Entry.ID, Kind: r.Kind, State: string(r.State), Claim: claimOf(r),
@@ -141,23 +141,23 @@ func (s *Admin) explain(ctx context.Context, k storedRecord) (volumeapi.Pending,
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return p, err
 	}
-	full, err := s.explainFullPools(ctx, k.site, r)
+	full, err := ad.explainFullPools(ctx, k.site, r)
 	if err != nil {
 		return p, err
 	}
 	p.Reasons = append(p.Reasons, full...)
 	if r.State != record.Ready {
-		s.explainUnfinished(ctx, k, lease, add)
+		ad.explainUnfinished(ctx, k, lease, add)
 		return p, nil
 	}
-	s.explainReady(ctx, k, add)
+	ad.explainReady(ctx, k, add)
 	return p, nil
 }
 
 // explainUnfinished explains why the creation or deletion of a volume or snapshot has not finished.
-func (s *Admin) explainUnfinished(ctx context.Context, k storedRecord, lease ceph.LeaseState, add func(what, next string)) {
+func (ad *Admin) explainUnfinished(ctx context.Context, k storedRecord, lease ceph.LeaseState, add func(what, next string)) {
 	r := k.record
-	what, _ := s.work(ctx, k)
+	what, _ := ad.work(ctx, k)
 	state := "it is " + what.What
 	if !strings.HasPrefix(what.What, "being ") { // the condition of a copy is a whole sentence
 		state = what.What
@@ -169,16 +169,16 @@ func (s *Admin) explainUnfinished(ctx context.Context, k storedRecord, lease cep
 	}
 	text := fmt.Sprintf("%s, and no controller has worked on it since %s", state, lease.Changed.UTC().Format(time.RFC3339))
 	next := retryAdvice(r.Owner)
-	if s.Now().Sub(lease.Changed) >= orphanMinAge {
+	if ad.Now().Sub(lease.Changed) >= orphanMinAge {
 		if fromKubernetes(r.Owner) {
 			next = "check that the provisioner is running"
 		}
 		next += "; if the volume is no longer needed, run `holdfast volume orphans --delete`"
 	}
 	add(text, next)
-	for _, f := range s.refused.all() {
+	for _, f := range ad.refused.all() {
 		if f.kind == r.Kind && f.name == r.Name {
-			reason := s.refusalReason(f)
+			reason := ad.refusalReason(f)
 			add(reason.What, reason.Next)
 		}
 	}
@@ -187,11 +187,11 @@ func (s *Admin) explainUnfinished(ctx context.Context, k storedRecord, lease cep
 const lossAdvice = "`holdfast volume orphans` shows whether missing data can be recovered; otherwise restore it from a backup"
 
 // explainSnapshot reports whether the data of a ready snapshot exists.
-func (s *Admin) explainSnapshot(ctx context.Context, k storedRecord) (what, next string) {
+func (ad *Admin) explainSnapshot(ctx context.Context, k storedRecord) (what, next string) {
 	if k.record.GroupSnapshot != "" {
 		return "the snapshot was completed with its group; its data was not checked", ""
 	}
-	switch err := s.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; {
+	switch err := ad.Backend.Present(ctx, k.site, []*record.Record{k.record})[0]; {
 	case errors.Is(err, record.ErrMissing):
 		return "the snapshot is missing: it was removed outside of Holdfast", lossAdvice
 	case err != nil:
@@ -202,13 +202,13 @@ func (s *Admin) explainSnapshot(ctx context.Context, k storedRecord) (what, next
 }
 
 // explainReady explains why a volume or snapshot may be unusable although it is ready.
-func (s *Admin) explainReady(ctx context.Context, k storedRecord, add func(what, next string)) {
+func (ad *Admin) explainReady(ctx context.Context, k storedRecord, add func(what, next string)) {
 	r := k.record
 	if r.Kind == record.KindSnapshot {
-		add(s.explainSnapshot(ctx, k))
+		add(ad.explainSnapshot(ctx, k))
 		return
 	}
-	c, err := s.condition(ctx, k.site, r)
+	c, err := ad.condition(ctx, k.site, r)
 	if err != nil {
 		add("the volume's condition is unknown: "+err.Error(), unreachableAdvice(err))
 	} else if c.GetAbnormal() {
@@ -236,7 +236,7 @@ func (s *Admin) explainReady(ctx context.Context, k storedRecord, add func(what,
 }
 
 // explainFullPools reports the volume's pools that are full or nearly full.
-func (s *Admin) explainFullPools(ctx context.Context, site clustermap.Site, r *record.Record) ([]volumeapi.Reason, error) {
+func (ad *Admin) explainFullPools(ctx context.Context, site clustermap.Site, r *record.Record) ([]volumeapi.Reason, error) {
 	pools, err := site.Cluster.Pools(ctx)
 	if err != nil {
 		return nil, err

@@ -14,13 +14,13 @@ import (
 const presenceChecks = 8
 
 // CheckedInventory is like Inventory, and also checks that the data of each ready snapshot exists.
-func (s *Admin) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
-	return s.inventory(ctx, true)
+func (ad *Admin) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
+	return ad.inventory(ctx, true)
 }
 
 // addSnapshotConditions sets the Condition of the described snapshots. After a timeout, it marks the remaining ones as unknown, because
 // each of them would time out too.
-func (s *Admin) addSnapshotConditions(ctx context.Context, list []storedRecord, described []volumeapi.Record) {
+func (ad *Admin) addSnapshotConditions(ctx context.Context, list []storedRecord, described []volumeapi.Record) {
 	var checks errgroup.Group
 	var timedOut atomic.Pointer[error]
 	checks.SetLimit(presenceChecks)
@@ -33,7 +33,7 @@ func (s *Admin) addSnapshotConditions(ctx context.Context, list []storedRecord, 
 				described[i].Condition = snapshotCondition(false, *err)
 				return nil
 			}
-			missing, err := s.missing(ctx, k)
+			missing, err := ad.missing(ctx, k)
 			if err != nil && !isLastingRefusal(err) {
 				timedOut.Store(&err)
 			}

@@ -13,11 +13,11 @@ import (
 
 // addReader keeps a snapshot or volume from being deleted while its files are copied into r, also if the copy has to start again. The
 // stored record of r must already name the source. A source that is gone is no error, because the copy may be complete.
-func (s *origins) addReader(ctx context.Context, site clustermap.Site, r *record.Record) (hasSource bool, _ error) {
+func (o *origins) addReader(ctx context.Context, site clustermap.Site, r *record.Record) (hasSource bool, _ error) {
 	if !r.CopiesFiles() {
 		return false, nil
 	}
-	err := s.editOrigin(ctx, site, r, func(source *record.Record) error {
+	err := o.editOrigin(ctx, site, r, func(source *record.Record) error {
 		if source.State != record.Ready {
 			return fault.NotFound
 		}
@@ -25,7 +25,7 @@ func (s *origins) addReader(ctx context.Context, site clustermap.Site, r *record
 			source.Readers = map[string]string{}
 		}
 		source.Readers[volumeid.Hash(r.Driver, r.Kind, r.Name)] = r.Origin.Handle
-		_, err := s.store(site).Readers(ctx, source)
+		_, err := o.store(site).Readers(ctx, source)
 		return err
 	})
 	if errors.Is(err, fault.NotFound) {

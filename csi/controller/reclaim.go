@@ -26,24 +26,24 @@ const sparsifyTimeout = 6 * time.Hour
 
 // Sparsify frees the zeroed blocks of an unpublished volume. It does not hold the record's lease, because a node can safely start to use
 // the volume meanwhile.
-func (s *Admin) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error) {
+func (ad *Admin) Sparsify(ctx context.Context, id string) (volumeapi.Reclaimed, error) {
 	done := volumeapi.Reclaimed{How: "sparsify"}
-	h, err := s.handle(id)
+	h, err := ad.handle(id)
 	if err != nil {
 		return done, err
 	}
-	site, r, err := s.find(ctx, h, nil)
+	site, r, err := ad.find(ctx, h, nil)
 	if err != nil {
 		return done, err
 	}
 	done.Name = r.Name
 	ctx, cancel := context.WithTimeout(ctx, sparsifyTimeout)
 	defer cancel()
-	done.Before, done.After, err = s.sparsify(ctx, site, r)
+	done.Before, done.After, err = ad.sparsify(ctx, site, r)
 	return done, err
 }
 
-func (s *Admin) sparsify(ctx context.Context, site clustermap.Site, r *record.Record) (before, after storage.Bytes, err error) {
+func (ad *Admin) sparsify(ctx context.Context, site clustermap.Site, r *record.Record) (before, after storage.Bytes, err error) {
 	if r.State != record.Ready {
 		return 0, 0, fault.New(fault.Precondition, "volume %q is %s", r.Name, r.State)
 	}
@@ -51,26 +51,26 @@ func (s *Admin) sparsify(ctx context.Context, site clustermap.Site, r *record.Re
 		return 0, 0, fault.New(fault.Busy, "volume %q is in use on %s: reclaim its space on that node, by trimming its file system",
 			r.Name, strings.Join(nodes, ", "))
 	}
-	before, err = s.Backend.Allocated(ctx, site, r)
+	before, err = ad.Backend.Allocated(ctx, site, r)
 	if err == nil {
-		err = s.Backend.Sparsify(ctx, site, r)
+		err = ad.Backend.Sparsify(ctx, site, r)
 	}
 	if err == nil {
-		after, err = s.Backend.Allocated(ctx, site, r)
+		after, err = ad.Backend.Allocated(ctx, site, r)
 	}
-	if s.Reclaims != nil {
-		s.Reclaims.Reclaimed(s.Backend.Driver(), "sparsify", max(0, before-after), err)
+	if ad.Reclaims != nil {
+		ad.Reclaims.Reclaimed(ad.Backend.Driver(), "sparsify", max(0, before-after), err)
 	}
 	if err == nil {
-		s.log(r).Info("volume sparsified", "before", before.String(), "after", after.String())
+		ad.log(r).Info("volume sparsified", "before", before.String(), "after", after.String())
 	}
 	return before, after, err
 }
 
 // SparsifyEvery periodically sparsifies all unpublished volumes, one at a time, until ctx is done. The first round starts at a random time
 // within the first period, so that different controllers do not run at the same time.
-func (s *Admin) SparsifyEvery(ctx context.Context, every time.Duration) error {
-	if every <= 0 || s.Backend.Driver() != storage.RBD {
+func (ad *Admin) SparsifyEvery(ctx context.Context, every time.Duration) error {
+	if every <= 0 || ad.Backend.Driver() != storage.RBD {
 		return nil
 	}
 	timer := time.NewTimer(rand.N(every)) //nolint:gosec // jitter needs no cryptographic randomness
@@ -81,30 +81,30 @@ func (s *Admin) SparsifyEvery(ctx context.Context, every time.Duration) error {
 			return nil
 		case <-timer.C:
 		}
-		s.SparsifyAll(ctx)
+		ad.SparsifyAll(ctx)
 		timer.Reset(every)
 	}
 }
 
 // SparsifyAll runs one round of SparsifyEvery.
-func (s *Admin) SparsifyAll(ctx context.Context) {
-	_, _ = s.eachSite(ctx, func(site clustermap.Site) error {
-		keys, err := s.filterVolumes(ctx, site, func(r *record.Record) bool { return idle(r) && ofCluster(r, site.Entry.ID) })
+func (ad *Admin) SparsifyAll(ctx context.Context) {
+	_, _ = ad.eachSite(ctx, func(site clustermap.Site) error {
+		keys, err := ad.filterVolumes(ctx, site, func(r *record.Record) bool { return idle(r) && ofCluster(r, site.Entry.ID) })
 		if err != nil {
 			return err
 		}
 		for _, key := range keys {
-			r, err := s.store(site).Read(ctx, key) // it may have been published or deleted meanwhile
+			r, err := ad.store(site).Read(ctx, key) // it may have been published or deleted meanwhile
 			if err == nil && idle(r) {
 				bounded, cancel := context.WithTimeout(ctx, sparsifyTimeout)
-				_, _, err = s.sparsify(bounded, site, r)
+				_, _, err = ad.sparsify(bounded, site, r)
 				cancel()
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 			if err != nil && !errors.Is(err, fault.NotFound) {
-				s.Log.Warn("volume could not be sparsified", logging.KeyDriver, s.Backend.Driver(), "key", key, logging.KeyError, err)
+				ad.Log.Warn("volume could not be sparsified", logging.KeyDriver, ad.Backend.Driver(), "key", key, logging.KeyError, err)
 			}
 		}
 		return nil
@@ -117,15 +117,15 @@ func idle(r *record.Record) bool {
 }
 
 // Allocated returns a volume's name and the bytes that it uses.
-func (s *Admin) Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error) {
-	h, err := s.handle(id)
+func (ad *Admin) Allocated(ctx context.Context, id string) (name string, bytes storage.Bytes, err error) {
+	h, err := ad.handle(id)
 	if err != nil {
 		return "", 0, err
 	}
-	site, r, err := s.find(ctx, h, nil)
+	site, r, err := ad.find(ctx, h, nil)
 	if err != nil {
 		return "", 0, err
 	}
-	bytes, err = s.Backend.Allocated(ctx, site, r)
+	bytes, err = ad.Backend.Allocated(ctx, site, r)
 	return r.Name, bytes, err
 }

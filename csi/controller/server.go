@@ -165,24 +165,24 @@ func (s *Server) ControllerGetCapabilities(
 }
 
 // connect connects to a cluster and returns its site. It uses the call's secrets, or the service's own credentials if the call has none.
-func (s *catalog) connect(ctx context.Context, id storage.ClusterID, secrets map[string]string) (clustermap.Site, error) {
-	entry, err := s.Clusters.Cluster(id)
+func (cat *catalog) connect(ctx context.Context, id storage.ClusterID, secrets map[string]string) (clustermap.Site, error) {
+	entry, err := cat.Clusters.Cluster(id)
 	if err != nil {
 		return clustermap.Site{}, err
 	}
 	secrets = clustermap.SecretsFor(id, secrets)
 	credentials, err := clustermap.CredentialsOf(secrets)
 	if len(secrets) == 0 {
-		credentials, err = s.Clusters.Credentials(id)
+		credentials, err = cat.Clusters.Credentials(id)
 	}
 	if err != nil {
 		return clustermap.Site{}, err
 	}
-	cluster, err := s.Dialer.Dial(ctx, entry.Endpoint(), credentials)
+	cluster, err := cat.Dialer.Dial(ctx, entry.Endpoint(), credentials)
 	if err != nil {
 		return clustermap.Site{}, err
 	}
-	return clustermap.Site{Cluster: cluster, Entry: entry, Keys: s.KMS.Keyring(secrets)}, nil
+	return clustermap.Site{Cluster: cluster, Entry: entry, Keys: cat.KMS.Keyring(secrets)}, nil
 }
 
 // retryWithNewCaps runs work on a cluster. If the cluster denies access, it retries once on a new connection, because the user's caps may
@@ -205,33 +205,33 @@ func retryWithNewCaps[A any](
 
 // store returns the store for this driver's volume records on the site. The snapshots and groups methods return the stores for the other
 // kinds of record. Each RADOS namespace of a shared cluster has its own set of records.
-func (s *catalog) store(site clustermap.Site) *record.Store {
-	return s.evicting(site, record.NewStore(s.objects(site, ""), s.Owner))
+func (cat *catalog) store(site clustermap.Site) *record.Store {
+	return cat.evicting(site, record.NewStore(cat.objects(site, ""), cat.Owner))
 }
 
-func (s *catalog) snapshots(site clustermap.Site) *record.Store {
-	return s.evicting(site, record.NewStore(s.objects(site, record.SnapshotSuffix), s.Owner))
+func (cat *catalog) snapshots(site clustermap.Site) *record.Store {
+	return cat.evicting(site, record.NewStore(cat.objects(site, record.SnapshotSuffix), cat.Owner))
 }
 
-func (s *catalog) groups(site clustermap.Site) *record.Store {
-	return s.evicting(site, record.NewStore(s.objects(site, ":groups"), s.Owner))
+func (cat *catalog) groups(site clustermap.Site) *record.Store {
+	return cat.evicting(site, record.NewStore(cat.objects(site, ":groups"), cat.Owner))
 }
 
-func (s *catalog) objects(site clustermap.Site, suffix string) ceph.Objects {
-	return observedObjects{site.Cluster.Objects(record.Pool, s.namespace(site)+suffix), s.tally.changed}
+func (cat *catalog) objects(site clustermap.Site, suffix string) ceph.Objects {
+	return observedObjects{site.Cluster.Objects(record.Pool, cat.namespace(site)+suffix), cat.tally.changed}
 }
 
 // evicting configures the RBD driver's record store to blocklist a controller that lost its lease, before another controller continues the
 // work. Blocklisting would not help for CephFS, because the manager does the work and ignores the blocklist.
-func (s *catalog) evicting(site clustermap.Site, store *record.Store) *record.Store {
-	if s.Backend.Driver() != storage.RBD {
+func (cat *catalog) evicting(site clustermap.Site, store *record.Store) *record.Store {
+	if cat.Backend.Driver() != storage.RBD {
 		return store
 	}
 	return store.Evicting(func(ctx context.Context, client ceph.ClientAddress) error {
-		return s.evictions.once(string(site.Entry.ID)+" "+string(client), s.Now(), func() error {
+		return cat.evictions.once(string(site.Entry.ID)+" "+string(client), cat.Now(), func() error {
 			err := record.Evict(ctx, site.Cluster, client)
 			if err == nil {
-				s.Log.Info("blocklisted another CSI controller whose lock on a volume had expired", logging.KeyDriver, s.Backend.Driver(), "client",
+				cat.Log.Info("blocklisted another CSI controller whose lock on a volume had expired", logging.KeyDriver, cat.Backend.Driver(), "client",
 					client)
 			}
 			return err
@@ -239,34 +239,34 @@ func (s *catalog) evicting(site clustermap.Site, store *record.Store) *record.St
 	})
 }
 
-func (s *catalog) namespace(site clustermap.Site) string {
-	return record.Namespace(s.Backend.Driver(), site.Entry.RadosNamespace)
+func (cat *catalog) namespace(site clustermap.Site) string {
+	return record.Namespace(cat.Backend.Driver(), site.Entry.RadosNamespace)
 }
 
 // handle parses the ID of a volume or snapshot of this driver. The error is fault.Invalid for an empty ID, and fault.NotFound for an ID
 // that this driver did not issue.
-func (s *catalog) handle(id string) (volumeid.Handle, error) {
+func (cat *catalog) handle(id string) (volumeid.Handle, error) {
 	if id == "" {
 		return volumeid.Handle{}, fault.New(fault.Invalid, "the id is missing")
 	}
 	h, err := volumeid.Parse(id)
 	if err != nil {
-		return s.foreign(id, err)
+		return cat.foreign(id, err)
 	}
-	if h.Driver != s.Backend.Driver() {
-		return h, fault.New(fault.NotFound, "%s belongs to driver %s, but this driver is %s", id, h.Driver, s.Backend.Driver())
+	if h.Driver != cat.Backend.Driver() {
+		return h, fault.New(fault.NotFound, "%s belongs to driver %s, but this driver is %s", id, h.Driver, cat.Backend.Driver())
 	}
 	return h, nil
 }
 
 // find reads a volume's record without taking its lease. It returns fault.NotFound if the volume does not exist or its incarnation differs
 // from the handle's.
-func (s *catalog) find(ctx context.Context, h volumeid.Handle, secrets map[string]string) (clustermap.Site, *record.Record, error) {
-	site, err := s.connect(ctx, h.Cluster, secrets)
+func (cat *catalog) find(ctx context.Context, h volumeid.Handle, secrets map[string]string) (clustermap.Site, *record.Record, error) {
+	site, err := cat.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return clustermap.Site{}, nil, err
 	}
-	r, err := s.readRecord(ctx, site, record.KindVolume, h)
+	r, err := cat.readRecord(ctx, site, record.KindVolume, h)
 	if err != nil {
 		return clustermap.Site{}, nil, err
 	}
@@ -314,6 +314,6 @@ func edit[T any](
 	})
 }
 
-func (s *catalog) log(r *record.Record) *slog.Logger {
-	return s.Log.With(logging.KeyDriver, r.Driver, logging.KeyName, r.Name, logging.KeyVolume, r.BackendName())
+func (cat *catalog) log(r *record.Record) *slog.Logger {
+	return cat.Log.With(logging.KeyDriver, r.Driver, logging.KeyName, r.Name, logging.KeyVolume, r.BackendName())
 }

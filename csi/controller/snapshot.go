@@ -115,8 +115,8 @@ func (s *Server) takeSnapshot(
 }
 
 // describeSnapshot completes a snapshot's record from its volume's record.
-func (s *catalog) describeSnapshot(ctx context.Context, site clustermap.Site, fresh *record.Record, source volumeid.Handle) error {
-	volume, err := s.readRecord(ctx, site, record.KindVolume, source)
+func (cat *catalog) describeSnapshot(ctx context.Context, site clustermap.Site, fresh *record.Record, source volumeid.Handle) error {
+	volume, err := cat.readRecord(ctx, site, record.KindVolume, source)
 	if err != nil {
 		return err
 	}
@@ -183,12 +183,12 @@ func (s *Server) finishSnapshot(ctx context.Context, site clustermap.Site, held 
 // withVolumeLease runs work while holding the lease on the source volume of a snapshot or clone. Without that lease, a concurrent deletion
 // could move the image to the trash together with the new snapshot. The snapshot's or clone's lease is always taken first. This cannot
 // deadlock, because a volume never waits for its own snapshots or clones.
-func (s *catalog) withVolumeLease(ctx context.Context, site clustermap.Site, r *record.Record, work func(context.Context) error) error {
-	h, err := s.handle(r.Origin.Handle)
+func (cat *catalog) withVolumeLease(ctx context.Context, site clustermap.Site, r *record.Record, work func(context.Context) error) error {
+	h, err := cat.handle(r.Origin.Handle)
 	if err != nil {
 		return err
 	}
-	held, volume, err := s.leaseRecord(ctx, site, record.KindVolume, h, false)
+	held, volume, err := cat.leaseRecord(ctx, site, record.KindVolume, h, false)
 	if errors.Is(err, fault.NotFound) { // the backend reports the missing volume, or finds a partial result
 		return work(ctx)
 	}
@@ -201,7 +201,7 @@ func (s *catalog) withVolumeLease(ctx context.Context, site clustermap.Site, r *
 	}
 	err = volume.Outcome(work(held))
 	if errors.Is(err, record.ErrCrowded) {
-		s.janitor.scheduleFlatten(site, r.Origin.Volume)
+		cat.janitor.scheduleFlatten(site, r.Origin.Volume)
 	}
 	return err
 }
@@ -259,7 +259,7 @@ func (s *Server) DeleteSnapshot(ctx context.Context, request *csi.DeleteSnapshot
 }
 
 // dropSnapshot removes a snapshot, whatever its state, and then removes its record.
-func (s *Cleaner) dropSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
+func (cl *Cleaner) dropSnapshot(ctx context.Context, site clustermap.Site, held *record.Held) error {
 	before := held.Record.State
 	if before != record.Deleting {
 		held.Record.State = record.Deleting
@@ -267,7 +267,7 @@ func (s *Cleaner) dropSnapshot(ctx context.Context, site clustermap.Site, held *
 			return err
 		}
 	}
-	err := s.Backend.DeleteSnapshot(ctx, site, held.Record)
+	err := cl.Backend.DeleteSnapshot(ctx, site, held.Record)
 	if before == record.Ready && untouched(err) { // nothing was removed, so it can still be restored
 		held.Record.State = record.Ready
 		return errors.Join(err, held.Save(ctx))
@@ -275,7 +275,7 @@ func (s *Cleaner) dropSnapshot(ctx context.Context, site clustermap.Site, held *
 	if err != nil {
 		return err
 	}
-	s.janitor.wake(site)
+	cl.janitor.wake(site)
 	return held.Remove(ctx)
 }
 
@@ -294,12 +294,12 @@ func (s *Server) GetSnapshot(ctx context.Context, request *csi.GetSnapshotReques
 
 // findSnapshot reads a snapshot's record. It returns fault.NotFound if the snapshot does not exist or its incarnation differs from the
 // handle's.
-func (s *catalog) findSnapshot(ctx context.Context, h volumeid.Handle, secrets map[string]string) (*record.Record, error) {
-	site, err := s.connect(ctx, h.Cluster, secrets)
+func (cat *catalog) findSnapshot(ctx context.Context, h volumeid.Handle, secrets map[string]string) (*record.Record, error) {
+	site, err := cat.connect(ctx, h.Cluster, secrets)
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.readRecord(ctx, site, record.KindSnapshot, h)
+	r, err := cat.readRecord(ctx, site, record.KindSnapshot, h)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ import (
 const backingSnapshot = "backingSnapshot"
 
 // originOf returns the source that a request names, or nil for an empty volume.
-func (s *origins) originOf(source *csi.VolumeContentSource) (*record.Origin, error) {
+func (o *origins) originOf(source *csi.VolumeContentSource) (*record.Origin, error) {
 	var kind, id string
 	switch {
 	case source == nil:
@@ -33,7 +33,7 @@ func (s *origins) originOf(source *csi.VolumeContentSource) (*record.Origin, err
 	default:
 		return nil, fault.New(fault.Invalid, "the volume content source is neither a snapshot nor a volume")
 	}
-	if _, err := s.handle(id); err != nil {
+	if _, err := o.handle(id); err != nil {
 		return nil, err
 	}
 	return &record.Origin{Kind: kind, Handle: id}, nil
@@ -74,8 +74,8 @@ func checkReadOnly(parameters map[string]string, origin *record.Origin, capabili
 
 // resolve completes the new volume's record from the source's record. It fills in the volume from which the data originally came, the file
 // system and the size. The new volume may be larger than its source.
-func (s *origins) resolve(ctx context.Context, site clustermap.Site, fresh *record.Record, requested *csi.CapacityRange) error {
-	h, err := s.handle(fresh.Origin.Handle)
+func (o *origins) resolve(ctx context.Context, site clustermap.Site, fresh *record.Record, requested *csi.CapacityRange) error {
+	h, err := o.handle(fresh.Origin.Handle)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *origins) resolve(ctx context.Context, site clustermap.Site, fresh *reco
 		return fault.New(fault.Invalid, "source %s is in cluster %s, but the volume is requested in %s: copy it through a pod that mounts both",
 			fresh.Origin.Handle, h.Cluster, site.Entry.ID)
 	}
-	source, err := s.readRecord(ctx, site, fresh.Origin.Kind, h)
+	source, err := o.readRecord(ctx, site, fresh.Origin.Kind, h)
 	if err != nil {
 		return err
 	}
@@ -113,20 +113,20 @@ func (s *origins) resolve(ctx context.Context, site clustermap.Site, fresh *reco
 }
 
 // explainMissingSource adds the cause to the error of a copy whose source has a record, but no data.
-func (s *origins) explainMissingSource(ctx context.Context, site clustermap.Site, origin *record.Origin, failure error) error {
+func (o *origins) explainMissingSource(ctx context.Context, site clustermap.Site, origin *record.Origin, failure error) error {
 	if origin == nil || !errors.Is(failure, fault.NotFound) {
 		return failure
 	}
-	h, err := s.handle(origin.Handle)
+	h, err := o.handle(origin.Handle)
 	if err != nil {
 		return failure
 	}
-	source, err := s.readRecord(ctx, site, origin.Kind, h)
+	source, err := o.readRecord(ctx, site, origin.Kind, h)
 	if err != nil || checkHandle(source, h) != nil || source.State != record.Ready {
 		return failure
 	}
-	stored := storedRecord{site: site, store: s.storeFor(site, origin.Kind), key: h.NameHash, record: source}
-	if missing, err := s.missing(ctx, stored); err != nil || !missing {
+	stored := storedRecord{site: site, store: o.storeFor(site, origin.Kind), key: h.NameHash, record: source}
+	if missing, err := o.missing(ctx, stored); err != nil || !missing {
 		return failure
 	}
 	return fmt.Errorf("the data of %s %q is missing (`holdfast volume orphans` shows whether it can be recovered): %w",
@@ -173,8 +173,8 @@ func blockUnknown(source *record.Record) bool {
 
 // addSnapshotUser adds the snapshot-backed volume r to the users listed in its snapshot's record, and removeSnapshotUser removes it. The
 // volume's lease is taken before the snapshot's.
-func (s *origins) addSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	return s.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
+func (o *origins) addSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
+	return o.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
 		if snapshot.State != record.Ready {
 			return fault.New(fault.NotFound, "snapshot %s is %s", r.Origin.Handle, snapshot.State)
 		}
@@ -185,8 +185,8 @@ func (s *origins) addSnapshotUser(ctx context.Context, site clustermap.Site, r *
 	})
 }
 
-func (s *origins) removeSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
-	err := s.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
+func (o *origins) removeSnapshotUser(ctx context.Context, site clustermap.Site, r *record.Record) error {
+	err := o.editOrigin(ctx, site, r, func(snapshot *record.Record) error {
 		snapshot.Users = slices.DeleteFunc(snapshot.Users, func(user string) bool { return user == r.Incarnation })
 		return nil
 	})
@@ -197,12 +197,12 @@ func (s *origins) removeSnapshotUser(ctx context.Context, site clustermap.Site, 
 }
 
 // editOrigin changes the record of r's source, under its lease.
-func (s *origins) editOrigin(ctx context.Context, site clustermap.Site, r *record.Record, change func(*record.Record) error) error {
-	h, err := s.handle(r.Origin.Handle)
+func (o *origins) editOrigin(ctx context.Context, site clustermap.Site, r *record.Record, change func(*record.Record) error) error {
+	h, err := o.handle(r.Origin.Handle)
 	if err != nil {
 		return err
 	}
-	work, held, err := s.leaseRecord(ctx, site, r.Origin.Kind, h, false)
+	work, held, err := o.leaseRecord(ctx, site, r.Origin.Kind, h, false)
 	if err != nil {
 		return err
 	}

@@ -18,16 +18,16 @@ const capsInterval = time.Minute
 
 // WatchCaps reports, from the start, each cluster in which the service's own Ceph user cannot copy CephFS volumes. It stops checking a
 // cluster once the user can.
-func (s *Admin) WatchCaps(ctx context.Context, report func(cluster storage.ClusterID, areMissing bool)) error {
+func (ad *Admin) WatchCaps(ctx context.Context, report func(cluster storage.ClusterID, areMissing bool)) error {
 	areMissing := map[storage.ClusterID]bool{}
-	for ok := s.Backend.Driver() == storage.CephFS; ok; ok = wait.For(ctx, capsInterval) {
-		clusters, _ := s.Clusters.Clusters() // a metric reports an unreadable map
+	for ok := ad.Backend.Driver() == storage.CephFS; ok; ok = wait.For(ctx, capsInterval) {
+		clusters, _ := ad.Clusters.Clusters() // a metric reports an unreadable map
 		for _, c := range clusters {
 			was, isKnown := areMissing[c.ID]
 			if isKnown && !was {
 				continue
 			}
-			site, err := s.connect(ctx, c.ID, nil)
+			site, err := ad.connect(ctx, c.ID, nil)
 			if err != nil {
 				continue
 			}
@@ -36,7 +36,7 @@ func (s *Admin) WatchCaps(ctx context.Context, report func(cluster storage.Clust
 				continue
 			}
 			if err != nil && !was {
-				s.Log.Warn("the provisioner's Ceph user cannot clone or restore CephFS volumes: run `holdfast client external` again",
+				ad.Log.Warn("the provisioner's Ceph user cannot clone or restore CephFS volumes: run `holdfast client external` again",
 					"code", codes.CSICaps, "cluster", c.ID, logging.KeyError, err)
 			}
 			areMissing[c.ID] = err != nil

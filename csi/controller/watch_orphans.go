@@ -39,17 +39,17 @@ type census struct {
 }
 
 // Summary returns the result of the last search, without searching.
-func (s *OrphanSearch) Summary() volumeapi.Summary {
-	s.census.mu.Lock()
-	defer s.census.mu.Unlock()
-	summary := s.census.last
-	summary.Lost, summary.LostKnown, summary.LostResolved = len(s.census.lost), s.census.checkedAll, s.census.resolved
+func (search *OrphanSearch) Summary() volumeapi.Summary {
+	search.census.mu.Lock()
+	defer search.census.mu.Unlock()
+	summary := search.census.last
+	summary.Lost, summary.LostKnown, summary.LostResolved = len(search.census.lost), search.census.checkedAll, search.census.resolved
 	return summary
 }
 
 // WatchOrphans searches periodically until ctx is done. After an incomplete search, it retries with a growing pause. It
 // deletes nothing.
-func (s *OrphanSearch) WatchOrphans(ctx context.Context) error {
+func (search *OrphanSearch) WatchOrphans(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(firstOrphanScanDelay)) //nolint:gosec // jitter needs no cryptographic randomness
 	defer timer.Stop()
 	recheck := time.NewTicker(lostScanInterval)
@@ -59,18 +59,18 @@ func (s *OrphanSearch) WatchOrphans(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-recheck.C:
-			if failedSince := complete && !s.Summary().LostKnown; !failedSince && !s.isAnyLossResolved(ctx) {
-				s.refreshLostNotes(ctx)
+			if failedSince := complete && !search.Summary().LostKnown; !failedSince && !search.isAnyLossResolved(ctx) {
+				search.refreshLostNotes(ctx)
 				continue
 			}
 		case <-timer.C:
 		}
-		if found, err := s.Orphans(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot search for orphans", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, err)
+		if found, err := search.Orphans(ctx); err != nil && ctx.Err() == nil {
+			search.Log.Warn("cannot search for orphans", logging.KeyDriver, search.Backend.Driver(), logging.KeyError, err)
 		} else if len(found.Problems) > 0 {
-			s.Log.Warn("the search for orphans was incomplete", logging.KeyDriver, s.Backend.Driver(), logging.KeyError, found.Problems[0])
+			search.Log.Warn("the search for orphans was incomplete", logging.KeyDriver, search.Backend.Driver(), logging.KeyError, found.Problems[0])
 		}
-		if complete = s.Summary().LostKnown; complete {
+		if complete = search.Summary().LostKnown; complete {
 			timer.Reset(orphanScanInterval)
 			retry = lostScanInterval
 		} else {
@@ -82,7 +82,7 @@ func (s *OrphanSearch) WatchOrphans(ctx context.Context) error {
 }
 
 // count stores the result of a search.
-func (s *OrphanSearch) count(list []volumeapi.Orphan) {
+func (search *OrphanSearch) count(list []volumeapi.Orphan) {
 	byKind := map[string]int{}
 	for _, kind := range volumeapi.OrphanKinds() {
 		byKind[kind] = 0
@@ -90,11 +90,11 @@ func (s *OrphanSearch) count(list []volumeapi.Orphan) {
 	for _, o := range list {
 		byKind[o.Kind]++
 	}
-	s.census.mu.Lock()
-	s.census.last = volumeapi.Summary{At: s.Now().UTC(), Orphans: byKind}
-	s.census.mu.Unlock()
-	if s.OrphanCounts != nil {
-		s.OrphanCounts.Orphans(s.Backend.Driver(), byKind)
+	search.census.mu.Lock()
+	search.census.last = volumeapi.Summary{At: search.Now().UTC(), Orphans: byKind}
+	search.census.mu.Unlock()
+	if search.OrphanCounts != nil {
+		search.OrphanCounts.Orphans(search.Backend.Driver(), byKind)
 	}
-	s.reportLost()
+	search.reportLost()
 }

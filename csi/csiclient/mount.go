@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
@@ -141,7 +142,9 @@ func (c *Client) publish(ctx context.Context, v Volume, wanted *csi.VolumeCapabi
 		VolumeId: v.ID, NodeId: info.GetNodeId(), VolumeCapability: wanted, VolumeContext: v.Context,
 		Secrets: c.secrets["ControllerPublishVolumeSecret"],
 	})
-	if others := without(v.Nodes, info.GetNodeId()); status.Code(err) == codes.FailedPrecondition && len(others) > 0 {
+	// Taking a standby copy or a replaced volume from the other machine would not help.
+	isUsable := cmp.Or(volumeid.RefuseStandby(v.Name, v.Context), volumeid.RefuseReplaced(v.Name, v.Context)) == nil
+	if others := without(v.Nodes, info.GetNodeId()); status.Code(err) == codes.FailedPrecondition && len(others) > 0 && isUsable {
 		return nil, fault.New(fault.Precondition, "volume %s is %w, %s",
 			v.Name, ErrAttachedElsewhere, strings.Join(MachineNames(others...), ", "))
 	}

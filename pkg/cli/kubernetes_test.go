@@ -163,7 +163,8 @@ func TestHintsSayWhereCephRuns(t *testing.T) {
 	if output, _ := runPlugin(t, "explain", "HF-DATA-DAMAGED"); !strings.Contains(output, where) {
 		t.Error(output)
 	}
-	if err := clustercmd.WithCephHint(fault.New(fault.Precondition, "run `ceph osd unset norebalance`")); !strings.Contains(err.Error(), where) {
+	if err := clustercmd.WithCephHint(fault.New(fault.Precondition, "run `ceph osd unset norebalance`")); !strings.Contains(err.Error(),
+		where) {
 		t.Error(err)
 	}
 	if err := clustercmd.WithCephHint(fault.New(fault.Invalid, "ceph is fine")); err.Error() != "ceph is fine" {

@@ -43,7 +43,8 @@ func New(streams Streams, version string) *cobra.Command {
 	root.SetOut(streams.Out)
 	root.SetErr(streams.Err)
 	flags := root.PersistentFlags()
-	flags.String("data-dir", console.DefaultDataDir, "the cluster's directory on this machine; $"+console.DataDirVariable+" overrides the default")
+	flags.String("data-dir", console.DefaultDataDir, "the cluster's directory on this machine; $"+
+		console.DataDirVariable+" overrides the default")
 	flags.BoolP("help", "h", false, "show help for the command")
 	root.Flags().BoolP("version", "v", false, "show the version of this program")
 	if dir := os.Getenv(console.DataDirVariable); dir != "" {

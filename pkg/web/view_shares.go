@@ -35,7 +35,10 @@ func (v sharesView) Shares() listOf[shareRow] {
 		}
 		rows = append(rows, shown)
 	}
-	return pageOf(v.view, "shares", rows, listBytes/2, func(r shareRow) int { return 300 + 4*len(r.Title()) + escapedLength(r.Access()+r.Reason) })
+	return pageOf(v.view, "shares", rows, listBytes/2, func(r shareRow) int {
+		return 300 + 4*len(r.Title()) +
+			escapedLength(r.Access()+r.Reason)
+	})
 }
 
 // shareSettings has the values of a share's forms.

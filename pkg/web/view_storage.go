@@ -168,7 +168,10 @@ func (*volumesView) UnitOf(size storage.Bytes) string {
 
 // Snapshots lists the newest snapshots first, and those of backups last. On a volume's page, it lists only that volume's.
 func (v volumesView) Snapshots() listOf[model.Snapshot] {
-	list := slices.Clone(matching(v.view, v.Storage.Snapshots, func(s model.Snapshot) string { return s.Name + " " + s.Volume + s.FormerVolume }))
+	list := slices.Clone(matching(v.view, v.Storage.Snapshots, func(s model.Snapshot) string {
+		return s.Name + " " + s.Volume +
+			s.FormerVolume
+	}))
 	if of := v.Volume(); of != nil {
 		list = slices.DeleteFunc(list, func(s model.Snapshot) bool {
 			return s.Volume != of.Name && s.Volume != volumeTitle(*of) || s.ID != "" && s.Shared != of.Shared

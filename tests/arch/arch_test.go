@@ -73,12 +73,12 @@ var impure = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "cry
 type pkg struct {
 	ImportPath, Dir, Doc string
 	Imports              []string
-	GoFiles              []string
+	GoFiles, CgoFiles    []string
 }
 
 func packages(t *testing.T) map[string]pkg {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Dir,Doc,Imports,GoFiles", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Dir,Doc,Imports,GoFiles,CgoFiles", "./...")
 	cmd.Dir = filepath.Join("..", "..")
 	out, err := cmd.Output()
 	if err != nil {

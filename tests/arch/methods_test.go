@@ -2,29 +2,79 @@ package arch
 
 import (
 	"go/ast"
+	"go/importer"
+	"go/parser"
 	"go/token"
+	"go/types"
+	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
-const maxMethods = 180
+const (
+	maxMethods = 80
+	maxLines   = 7000
+)
 
-func TestNoTypeHasTooManyMethods(t *testing.T) {
-	counts := map[string]int{}
+// isExempt is true for the solver, whose layers extend each other.
+func isExempt(name string) bool { return name == "pkg/placement" }
+
+// compiled imports packages from the build cache.
+func compiled(t *testing.T, files *token.FileSet) types.Importer {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./cmd/...")
+	cmd.Dir = filepath.Join("..", "..")
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	exports := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	return importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+}
+
+func TestTypesAndPackagesStaySmall(t *testing.T) {
+	files, checked := token.NewFileSet(), 0
+	// Errors are left to the compiler: the declarations that use C have some here.
+	config := types.Config{Importer: compiled(t, files), IgnoreFuncBodies: true, FakeImportC: true, Error: func(error) {}}
 	for name, p := range packages(t) {
-		for _, file := range p.GoFiles {
-			for _, declaration := range parse(t, filepath.Join(p.Dir, file)).Decls {
-				if f, ok := declaration.(*ast.FuncDecl); ok && f.Recv != nil {
-					counts[name+"."+receiverName(f.Recv.List[0].Type)]++
+		var syntax []*ast.File
+		lines := 0
+		for _, base := range slices.Concat(p.GoFiles, p.CgoFiles) {
+			file, err := parser.ParseFile(files, filepath.Join(p.Dir, base), nil, parser.ParseComments|parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if syntax = append(syntax, file); !ast.IsGenerated(file) {
+				lines += files.File(file.Pos()).LineCount()
+			}
+		}
+		if isExempt(name) || lines == 0 {
+			continue
+		}
+		if lines > maxLines {
+			t.Errorf("%s has %d lines, and the limit is %d: give a part of its work a package of its own", name, lines, maxLines)
+		}
+		declared, _ := config.Check(p.ImportPath, files, syntax, nil)
+		for _, id := range declared.Scope().Names() {
+			if named, isType := declared.Scope().Lookup(id).(*types.TypeName); isType {
+				n := max(types.NewMethodSet(named.Type()).Len(), types.NewMethodSet(types.NewPointer(named.Type())).Len())
+				if checked += n; n > maxMethods {
+					t.Errorf("%s.%s has %d methods with the promoted ones, and the limit is %d: give a part of its work a type of its own",
+						name, id, n, maxMethods)
 				}
 			}
 		}
 	}
-	for name, n := range counts {
-		if n > maxMethods {
-			t.Errorf("%s has %d methods, and the limit is %d: give a part of its work a type of its own", name, n, maxMethods)
-		}
+	if checked == 0 {
+		t.Error("no method was counted")
 	}
 }
 

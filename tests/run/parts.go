@@ -70,7 +70,7 @@ var concurrent = []string{
 	"./pkg/control/coordinator/raftnode", "./pkg/control/pools", "./pkg/control/rebalance", "./pkg/control/support", "./pkg/disk",
 	"./pkg/disk/enclosure", "./pkg/disk/filesystem", "./pkg/disk/lvm", "./pkg/disk/md", "./pkg/disk/nas", "./pkg/disk/partition/sfdisk",
 	"./pkg/disk/raid/stacksteps", "./pkg/disk/signature", "./pkg/disk/smart", "./pkg/health/metrics", "./pkg/machine/datadir",
-	"./pkg/machine/failover", "./pkg/machine/supervisor", "./pkg/web/backend", "./pkg/web/model",
+	"./pkg/machine/failover", "./pkg/machine/supervisor/...", "./pkg/web/backend", "./pkg/web/model",
 }
 
 // computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it

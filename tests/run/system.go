@@ -138,10 +138,10 @@ func systemParts() []part {
 		{
 			name: "devices", shows: "disks and disk images on loop devices; preflight in network namespaces", minutes: 1.5, cores: 0.8,
 			run: []command{
-				test("-race -timeout 30m", "./pkg/disk", "./pkg/machine/supervisor"),
+				test("-race -timeout 30m", "./pkg/disk", "./pkg/machine/supervisor/..."),
 				test("-timeout 30m", "./pkg/control/preflight", "./pkg/disk/vdisk/inspect", "./tests/harness/loop", "./tests/run"),
 				test("-timeout 30m", "./csi/attach/...", "./pkg/base/process", "./pkg/machine/members"),
-				test("-timeout 30m -run Share|TestADeviceIsOverwritten", "./pkg/cli", "./pkg/disk/vdisk"), // their unit tests take minutes
+				test("-timeout 30m -run Share|TestADeviceIsOverwritten", "./pkg/cli/...", "./pkg/disk/vdisk"), // their unit tests take minutes
 			},
 		},
 		{

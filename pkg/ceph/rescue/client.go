@@ -25,7 +25,8 @@ const Protocol = pki.HTTP
 // Dial returns a client of the node that listens at HOST:PORT.
 func Dial(address string, as *pki.Store) *Client {
 	transport := &http.Transport{TLSClientConfig: as.Client(Protocol, Role, ""), DisableKeepAlives: true}
-	return &Client{rpc: jsonrpc.Client{HTTP: &http.Client{Transport: transport}, URL: "https://" + address, Peer: address, Classes: transientErrors}}
+	return &Client{rpc: jsonrpc.Client{HTTP: &http.Client{Transport: transport}, URL: "https://" + address, Peer: address,
+		Classes: transientErrors}}
 }
 
 // Report returns the node's stores and OSDs. It returns fault.Busy if a monitor runs there, and fault.Exhausted if the node lacks the space

@@ -111,7 +111,8 @@ func backupFind() *cobra.Command {
 			t := &console.Table{Header: []string{"BACKUP", "TIME", "TARGET", "PATH", "SIZE", "MODIFIED"}}
 			for _, f := range files {
 				name, size := describeFile(f)
-				t.Rows = append(t.Rows, []string{fmt.Sprintf("%.8s", f.Backup), console.LocalTime(f.BackupTime), f.Target, name, size, console.LocalTime(f.Modified)})
+				t.Rows = append(t.Rows, []string{fmt.Sprintf("%.8s", f.Backup), console.LocalTime(f.BackupTime), f.Target, name, size,
+					console.LocalTime(f.Modified)})
 			}
 			err = errors.Join(console.Emit(cmd, files, t, nil), err)
 			fmt.Fprintf(cmd.ErrOrStderr(), "next: %s backup restore %s --into DIRECTORY\n", console.Self(cmd),

@@ -41,7 +41,8 @@ func backupStatus() *cobra.Command {
 
 // EmitProtected prints the protection of volumes.
 func EmitProtected(cmd *cobra.Command, list []statusapi.Protected) error {
-	t := &console.Table{Header: []string{"VOLUME", "TYPE", "SNAPSHOTS", "LAST SNAPSHOT", "BACKUPS", "TARGET", "LAST BACKUP", "LAST TEST", "STATE"}}
+	t := &console.Table{Header: []string{"VOLUME", "TYPE", "SNAPSHOTS", "LAST SNAPSHOT", "BACKUPS", "TARGET", "LAST BACKUP", "LAST TEST",
+		"STATE"}}
 	var problems []string
 	for _, p := range list {
 		t.Rows = append(t.Rows, []string{

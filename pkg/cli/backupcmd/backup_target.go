@@ -237,7 +237,8 @@ func backupTargetPassword() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return console.Emit(cmd, map[string]string{"location": t.Location, "password": t.Password}, nil, func(w io.Writer) { printBackupSheet(w, t) })
+			return console.Emit(cmd, map[string]string{"location": t.Location, "password": t.Password}, nil,
+				func(w io.Writer) { printBackupSheet(w, t) })
 		},
 	}
 	console.AddOutputFlag(cmd)
@@ -258,7 +259,8 @@ func backupTargetRemove() *cobra.Command {
 				return err
 			}
 			it := console.DestroyTarget{
-				What: "the cluster's copy of the password of target " + t.Name, PromptText: t.Name, Token: console.TokenOf([]string{t.Name, t.Repository}),
+				What: "the cluster's copy of the password of target " + t.Name, PromptText: t.Name, Token: console.TokenOf([]string{t.Name,
+					t.Repository}),
 			}
 			if dryRun {
 				fmt.Fprintf(cmd.ErrOrStderr(), "- target %s; its backups stay in %s (dry run: nothing was removed)\n", t.Name, t.Location)

@@ -145,8 +145,9 @@ func ProtectWithMirror(cmd *cobra.Command, request mirrorapi.VolumeRequest) erro
 func mirrorRun() *cobra.Command {
 	var compare bool
 	cmd := &cobra.Command{
-		Use: "run VOLUME", Short: "Send a volume's changes now", Args: cobra.ExactArgs(1), ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
-		Example: "  holdfast mirror run data",
+		Use: "run VOLUME", Short: "Send a volume's changes now", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
+		Example:           "  holdfast mirror run data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m, err := connect.StreamSupervisor(cmd, mirrorapi.Run, mirrorapi.VolumeRequest{Volume: args[0], Compare: compare})
 			if err != nil {

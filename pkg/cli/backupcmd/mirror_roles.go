@@ -64,7 +64,8 @@ func describePromotion(m statusapi.Mirror, isForced bool) string {
 	case m.Complete.IsZero():
 		return fmt.Sprintf("use %s with its own last content, because it has no complete copy from %s", m.Volume, m.Peer)
 	}
-	text := fmt.Sprintf("use the copy of %s from %s (%s ago), without anything that %s has written since", m.Volume, console.LocalTime(m.Complete),
+	text := fmt.Sprintf("use the copy of %s from %s (%s ago), without anything that %s has written since", m.Volume,
+		console.LocalTime(m.Complete),
 		time.Since(m.Complete).Round(time.Second), m.Peer)
 	if m.Note != "" {
 		text += "; " + m.Note

@@ -60,7 +60,10 @@ func runBench(cmd *cobra.Command, _ []string) error {
 	}
 	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
 		planned := bench.Result{VolumeSize: size, Health: status.Health, Tests: []bench.Measurement{}, OSDs: []bench.OSDLatency{}}
-		return console.Emit(cmd, planned, nil, func(w io.Writer) { fmt.Fprintf(w, "+ temporary volume of %s (dry run: nothing was created)\n", size) })
+		return console.Emit(cmd, planned, nil, func(w io.Writer) {
+			fmt.Fprintf(w, "+ temporary volume of %s (dry run: nothing was created)\n",
+				size)
+		})
 	}
 	show := console.NewProgress(cmd.ErrOrStderr())
 	b := bench.Benchmark{Dir: dir, Ceph: bench.CephProgram{Dir: dir}, Size: size, Duration: duration, Progress: show.Event}

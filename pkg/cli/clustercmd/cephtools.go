@@ -59,7 +59,8 @@ func AdminPaths(cmd *cobra.Command) (paths config.Paths, _ error) {
 	}
 	_ = keyring.Close()                      // the file was opened only to check access
 	if status.State == statusapi.StateDown { // without this check, the program would wait for five minutes
-		return paths, fault.New(fault.Unavailable, "the cluster in %s is not running on this machine: start it with `%s up`", dir, console.Self(cmd))
+		return paths, fault.New(fault.Unavailable, "the cluster in %s is not running on this machine: start it with `%s up`", dir,
+			console.Self(cmd))
 	}
 	return paths, nil
 }
@@ -88,7 +89,8 @@ func runCephToolInPod(cmd *cobra.Command, client kubectl.Client, args []string) 
 		return err
 	}
 	if !ready {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no monitor pod is ready, so Ceph may not respond: see `%s`\n", console.PluginCommand(client, "status"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no monitor pod is ready, so Ceph may not respond: see `%s`\n", console.PluginCommand(client,
+			"status"))
 	}
 	if cmd.Name() == "ceph" {
 		warnOfOverride(cmd.ErrOrStderr(), args, config.Config{Gateway: config.Ref{Kind: config.RGW, ID: "a"}}.PodConf())

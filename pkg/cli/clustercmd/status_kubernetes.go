@@ -106,7 +106,8 @@ func readKubernetesStatus(ctx context.Context, client kubectl.Client) (*kubernet
 	s := &kubernetesStatus{Namespace: client.Namespace, Name: cluster.Metadata.Name, cephClusterStatus: cluster.Status}
 	s.Health = cmp.Or(s.Health, health.Unknown)
 	if s.Verdict.Data == "" { // the cluster is new, or the operator is older
-		s.Verdict = unknownVerdict("the operator has not reported the cluster's health", "`"+console.PluginCommand(client, "ceph")+" -- health detail`")
+		s.Verdict = unknownVerdict("the operator has not reported the cluster's health", "`"+console.PluginCommand(client,
+			"ceph")+" -- health detail`")
 	}
 	s.Checks = append([]health.Check{}, s.Checks...) // encode as an empty JSON list, never as null
 

@@ -136,7 +136,8 @@ func (o *certificateOptions) checkGateway(cmd *cobra.Command) error {
 	}
 	status, err := supervisorapi.NewClient(o.store.DataDir).Status(cmd.Context())
 	if g.Off || err != nil || status.State != statusapi.StateUp {
-		return fault.New(fault.Precondition, "the S3 gateway is not running: start it with `%s up --s3`, then repeat this command", console.Self(cmd))
+		return fault.New(fault.Precondition, "the S3 gateway is not running: start it with `%s up --s3`, then repeat this command",
+			console.Self(cmd))
 	}
 	return nil
 }

@@ -79,6 +79,7 @@ func WarnOfBackupPasswords(cmd *cobra.Command, dir string) {
 	}
 	for _, name := range unsaved.Targets {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the password of backup target %s is lost with the cluster, and you have not confirmed that "+
-			"it is saved. The backups cannot be read without it: `%s backup target password %s` prints it\n", name, console.Self(cmd), shell.Quote(name))
+			"it is saved. The backups cannot be read without it: `%s backup target password %s` prints it\n", name, console.Self(cmd),
+			shell.Quote(name))
 	}
 }

@@ -236,7 +236,8 @@ func (r DisksReport) table(wide bool) *console.Table {
 	}
 	table.Header = append(table.Header, "FREE", "WHY NOT")
 	for _, d := range r.Disks {
-		row := []string{console.OrDash(string(d.ID)), d.Name, d.Size.Decimal(), media(d.Disk), console.OrDash(strings.TrimSpace(d.Vendor + " " + d.Model))}
+		row := []string{console.OrDash(string(d.ID)), d.Name, d.Size.Decimal(), media(d.Disk), console.OrDash(strings.TrimSpace(d.Vendor + " " +
+			d.Model))}
 		if wide {
 			row = append(row, console.OrDash(d.Serial), console.OrDash(d.Bus), fmt.Sprintf("%d/%d", d.LogicalSector, d.PhysicalSector),
 				console.OrDash(strings.Join(d.ByID, ",")), console.OrDash(diskContents(d.Disk)))

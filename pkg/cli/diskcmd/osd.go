@@ -69,7 +69,8 @@ func osdList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			table := &console.Table{Header: []string{"OSD", "STATE", "IN", "CLASS", "SIZE", "DISK", "NAME", "STARTED BY", "CLUSTER", "UUID", "DB"}, Wide: 3}
+			table := &console.Table{Header: []string{"OSD", "STATE", "IN", "CLASS", "SIZE", "DISK", "NAME", "STARTED BY", "CLUSTER", "UUID", "DB"},
+				Wide: 3}
 			var files []agentapi.OSD // scripts expect only disks
 			format, _ := cmd.Flags().GetString("output")
 			if plancmd.RemoteNode(cmd) == "" && (format == "" || format == "wide") {
@@ -85,7 +86,8 @@ func osdList() *cobra.Command {
 					db = "missing"
 				}
 				table.Rows = append(table.Rows, []string{
-					id, o.State, yesNo(o.In), console.OrDash(o.Class), o.Size.Decimal(), string(o.Disk), o.Device, console.OrDash(o.Keeper), console.OrDash(o.FSID),
+					id, o.State, yesNo(o.In), console.OrDash(o.Class), o.Size.Decimal(), string(o.Disk), o.Device, console.OrDash(o.Keeper),
+					console.OrDash(o.FSID),
 					console.OrDash(o.UUID), db,
 				})
 			}

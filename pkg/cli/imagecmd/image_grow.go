@@ -123,7 +123,8 @@ func moveToken(path string, p *diskgrow.Plan) string {
 	if len(p.Moves) == 0 {
 		return ""
 	}
-	return console.TokenOf([]string{filepath.Base(path), fmt.Sprint(p.Before.Table.Partitions, p.After.Table.Partitions, p.After.Table.DiskSize)})
+	return console.TokenOf([]string{filepath.Base(path), fmt.Sprint(p.Before.Table.Partitions, p.After.Table.Partitions,
+		p.After.Table.DiskSize)})
 }
 
 func (g *imageGrowFlags) approve(cmd *cobra.Command, path string, p *diskgrow.Plan) error {

@@ -218,7 +218,8 @@ func revokeClient(cmd *cobra.Command, dir, name string, apply bool) error {
 			fmt.Fprintf(w, "~ client %s would lose its keys, but keep its volumes; machines to disconnect: %s\n", name, machines(list[i]))
 		})
 		if err != nil || !console.AgreesToPreview(cmd) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "nothing was done: to revoke the client, run `%s client revoke %s --yes`\n", console.Self(cmd), shell.Quote(name))
+			fmt.Fprintf(cmd.ErrOrStderr(), "nothing was done: to revoke the client, run `%s client revoke %s --yes`\n", console.Self(cmd),
+				shell.Quote(name))
 			return cmp.Or(err, console.Unconfirmed(cmd))
 		}
 	}

@@ -103,7 +103,8 @@ func (c clientImport) start(cmd *cobra.Command, file clientfile.File) error {
 	}
 	if isSupervised(cmd.Context(), dir) {
 		if stored, _ := os.ReadFile(supervisorapi.ClientFile(dir)); !bytes.Equal(stored, file.Encode()) || c.keys != "" {
-			return fault.New(fault.Busy, "a client is running in %s: to replace its file, run `%s down`, then repeat this command", dir, console.Self(cmd))
+			return fault.New(fault.Busy, "a client is running in %s: to replace its file, run `%s down`, then repeat this command", dir,
+				console.Self(cmd))
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), "already imported")
 		return finishUp(cmd, dir)

@@ -72,7 +72,8 @@ func runDown(cmd *cobra.Command, consent console.DestroyConsent) error {
 	subject := "the cluster in " + dir
 	switch {
 	case id.Client != "":
-		subject, all.Token = "client "+id.Client+" in "+dir, console.TokenOf([]string{id.FSID, id.Client}) // the cluster's token must stay different
+		// the cluster's token must stay different
+		subject, all.Token = "client "+id.Client+" in "+dir, console.TokenOf([]string{id.FSID, id.Client})
 		all.What = subject + " with its keys and its passphrase (its volumes stay in the cluster, but encrypted ones are lost unless you " +
 			"have a file from `holdfast keys export`)"
 	case id.Member != "" && !request.All:

@@ -51,7 +51,8 @@ func LeaveCommand() *cobra.Command {
 				return err
 			}
 			if !supervisorapi.IsWiped(dir) {
-				return fault.New(fault.Precondition, "this machine has left the cluster, but still has its keys: run `%s down --wipe`", console.Self(cmd))
+				return fault.New(fault.Precondition, "this machine has left the cluster, but still has its keys: run `%s down --wipe`",
+					console.Self(cmd))
 			}
 			fmt.Fprintln(cmd.ErrOrStderr(), "this machine has left the cluster, and its keys are deleted")
 			return nil
@@ -102,7 +103,8 @@ func rescueQuorum(cmd *cobra.Command) error {
 		return all.Find(change.Machine).State == statusapi.MachineUp && all.Quorum
 	})
 	if err == nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "the cluster has a quorum, and will accept writes with a single copy\nnext: %s status\n", console.Self(cmd))
+		fmt.Fprintf(cmd.ErrOrStderr(), "the cluster has a quorum, and will accept writes with a single copy\nnext: %s status\n",
+			console.Self(cmd))
 	}
 	return err
 }

@@ -59,7 +59,8 @@ func listMachines(cmd *cobra.Command) error {
 			all.List = append(all.List, statusapi.Machine{Name: n.Name, State: n.state(time.Now()), Roles: []string{}})
 		}
 	}
-	list, t := []machineView{}, &console.Table{Header: []string{"NAME", "STATE", "DISKS", "FREE", "CAPACITY", "ADDRESS", "PORTS", "CEPH", "RUNS"}}
+	list, t := []machineView{}, &console.Table{Header: []string{"NAME", "STATE", "DISKS", "FREE", "CAPACITY", "ADDRESS", "PORTS", "CEPH",
+		"RUNS"}}
 	for _, m := range all.List {
 		v := machineView{nodeView{Name: m.Name}, m.Address, m.State, m.Roles, m.Ports, m.Ceph}
 		row := []string{m.Name, m.State, "?", "?", "?"}
@@ -71,7 +72,8 @@ func listMachines(cmd *cobra.Command) error {
 			row[1] += " (" + v.Maintenance + ")"
 		}
 		list = append(list, v)
-		t.Rows = append(t.Rows, append(row, console.OrDash(m.Address), console.OrDash(m.Ports), console.OrDash(m.Ceph), console.OrDash(strings.Join(m.Roles, " "))))
+		t.Rows = append(t.Rows, append(row, console.OrDash(m.Address), console.OrDash(m.Ports), console.OrDash(m.Ceph),
+			console.OrDash(strings.Join(m.Roles, " "))))
 	}
 	return console.Emit(cmd, list, t, nil)
 }

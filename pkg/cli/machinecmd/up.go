@@ -137,7 +137,8 @@ func whyFlagsAreIgnored(cmd *cobra.Command) string {
 		}
 	}
 	if cmd.Flags().Changed("encrypt-network") {
-		return fmt.Sprintf("--encrypt-network only applies when a cluster is created. To change it, see `%s network encrypt --help`", console.Self(cmd))
+		return fmt.Sprintf("--encrypt-network only applies when a cluster is created. To change it, see `%s network encrypt --help`",
+			console.Self(cmd))
 	}
 	if cmd.Flags().Changed("coordinators") {
 		return "--coordinators only applies when a cluster is created. Machines that join get coordinators automatically"
@@ -170,7 +171,8 @@ func limitMemory(cmd *cobra.Command, dir string) error {
 	default:
 		fmt.Fprintf(w, "each OSD on a disk may use %s, unless you have set osd_memory_target\n", now.Memory.Cache(config.OSD))
 		if wasLow {
-			fmt.Fprintf(w, "note: an OSD that has started with small caches keeps them until it restarts; `%s status` lists those\n", console.Self(cmd))
+			fmt.Fprintf(w, "note: an OSD that has started with small caches keeps them until it restarts; `%s status` lists those\n",
+				console.Self(cmd))
 		}
 	}
 	return nil

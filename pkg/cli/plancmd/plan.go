@@ -93,7 +93,8 @@ func findPlan(cmd *cobra.Command, name string) (p plan.Plan, err error) {
 		return fetchCoordinatorPlan(cmd, name)
 	}
 	if errors.Is(err, fault.NotFound) {
-		return p, fault.New(fault.NotFound, "%s is neither a file nor the ID of a plan on this machine: see `%s plan list`", name, console.Self(cmd))
+		return p, fault.New(fault.NotFound, "%s is neither a file nor the ID of a plan on this machine: see `%s plan list`", name,
+			console.Self(cmd))
 	}
 	return e.Plan, err
 }

@@ -51,7 +51,8 @@ func runInCoordinatorPod(cmd *cobra.Command, namespace string, args []string) er
 	})
 	fmt.Fprintf(cmd.ErrOrStderr(), "this output is from pod %s: add `-n %s` to any command suggested below\n", pod, shell.Quote(namespace))
 	verb := client.Exec(pod, kubectl.CoordinatorContainer, append(line, args...))
-	if cmd.Flags().Lookup("token") != nil && planConsentOf(cmd) == (planConsent{}) && console.IsInteractive(cmd) { // the command in the pod prompts
+	// the command in the pod prompts
+	if cmd.Flags().Lookup("token") != nil && planConsentOf(cmd) == (planConsent{}) && console.IsInteractive(cmd) {
 		verb = client.Exec(pod, kubectl.CoordinatorContainer, append(line, args...), "--stdin", "--tty")
 		verb.Stdin = cmd.InOrStdin()
 	}

@@ -140,7 +140,8 @@ func ReportFinalState(cmd *cobra.Command, p plan.Plan, s executor.Status) error 
 	case executor.GivenUp:
 		return fault.New(fault.Aborted, "plan %s is %s: create a new plan", p.ID, s)
 	default:
-		return fault.New(fault.Aborted, "plan %s is %s; to continue it, run %s plan resume %s", p.ID, s, console.Self(cmd), shell.Quote(string(p.ID)))
+		return fault.New(fault.Aborted, "plan %s is %s; to continue it, run %s plan resume %s", p.ID, s, console.Self(cmd),
+			shell.Quote(string(p.ID)))
 	}
 }
 

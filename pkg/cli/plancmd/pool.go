@@ -92,7 +92,8 @@ func poolList() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				t := &console.Table{Header: []string{"NAME", "TYPE", "SIZE", "MIN", "PGS", "DOMAIN", "CLASS", "STORED", "AVAILABLE", "RULE", "USE"}, Wide: 2}
+				t := &console.Table{Header: []string{"NAME", "TYPE", "SIZE", "MIN", "PGS", "DOMAIN", "CLASS", "STORED", "AVAILABLE", "RULE", "USE"},
+					Wide: 2}
 				for _, v := range list {
 					t.Rows = append(t.Rows, []string{
 						v.Name, v.Type, strconv.Itoa(int(v.Size)), strconv.Itoa(int(v.MinSize)), strconv.Itoa(int(v.PGs)), v.Domain, v.Class,

@@ -43,7 +43,8 @@ func OfferToDisableServers(cmd *cobra.Command, protocols []share.Protocol) (woul
 	case isRequested:
 	case o.Address.IsValid() && len(o.Shares) > 0: // they coexist, or the shares' status reports the conflict
 		return false, nil
-	case console.IsInteractive(cmd) && console.AskYes(cmd, "Debian has started "+names+" with the default configuration, on the shares' ports. Disable them?"):
+	case console.IsInteractive(cmd) && console.AskYes(cmd, "Debian has started "+
+		names+" with the default configuration, on the shares' ports. Disable them?"):
 	default:
 		fmt.Fprintf(stderr, "note: Debian has started %s with the default configuration, on the shares' ports: add --%s\n",
 			names, disableServersFlag)

@@ -75,7 +75,8 @@ func shareUserList() *cobra.Command {
 			for _, u := range users {
 				t.Rows = append(t.Rows, []string{u.Name, strconv.Itoa(u.UID), console.JoinOrDash(u.Write), console.JoinOrDash(u.Read)})
 				if !u.HasPassword {
-					fmt.Fprintf(cmd.ErrOrStderr(), "! %s has no password: run `%s share user password %s`\n", u.Name, console.Self(cmd), shell.Quote(u.Name))
+					fmt.Fprintf(cmd.ErrOrStderr(), "! %s has no password: run `%s share user password %s`\n", u.Name, console.Self(cmd),
+						shell.Quote(u.Name))
 				}
 			}
 			return console.Emit(cmd, users, t, nil)

@@ -62,7 +62,8 @@ func adoptTable(list []volumeapi.Adoptable) *console.Table {
 		case a.Adopted:
 			state = "adopted"
 		}
-		t.Rows = append(t.Rows, []string{console.OrDash(a.Name), kindOf(a.Driver), a.Bytes.String(), console.OrDash(a.Where), state, a.ID, console.OrDash(a.Backend)})
+		t.Rows = append(t.Rows, []string{console.OrDash(a.Name), kindOf(a.Driver), a.Bytes.String(), console.OrDash(a.Where), state, a.ID,
+			console.OrDash(a.Backend)})
 	}
 	return t
 }

@@ -72,7 +72,8 @@ func snapshotTable(list []Snapshot) *console.Table {
 			s.Volume = s.FormerVolume + " (deleted)"
 		}
 		t.Rows = append(t.Rows, []string{
-			s.Name, console.OrDash(s.Volume), kindOf(s.Driver), s.Bytes.String(), s.Created.UTC().Format(time.RFC3339), s.State, console.OrDash(s.Claim), s.ID,
+			s.Name, console.OrDash(s.Volume), kindOf(s.Driver), s.Bytes.String(), s.Created.UTC().Format(time.RFC3339), s.State,
+			console.OrDash(s.Claim), s.ID,
 		})
 	}
 	return t

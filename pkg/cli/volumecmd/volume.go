@@ -33,7 +33,8 @@ func VolumeCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().String("type", "", "rbd (a block device for one node) or cephfs (a file system for many nodes)")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"rbd", "cephfs"}, cobra.ShellCompDirectiveNoFileComp))
-	cmd.AddCommand(connect.WithKeyExport(volumeCreate()), volumeList(), volumeShow(), volumeMount(), volumeUnmount(), volumeExpand(), volumeDelete(),
+	cmd.AddCommand(connect.WithKeyExport(volumeCreate()), volumeList(), volumeShow(), volumeMount(), volumeUnmount(), volumeExpand(),
+		volumeDelete(),
 		volumeAdopt(), volumeManifest(), volumeSnapshot(), volumeClone(), connect.ClusterOnly(volumeProtect()), volumeRollback(), volumeOrphans(),
 		volumeWhyPending(), volumeRewrap(), connect.WithKeyExport(volumeChangePassphrase()), volumeReclaim(), volumeUnpublish())
 	return cmd
@@ -126,7 +127,8 @@ func volumeTable(list []csiclient.Volume) *console.Table {
 			condition += "; " + v.Space.String()
 		}
 		t.Rows = append(t.Rows, []string{
-			v.Name, typeOf(v), v.Bytes.String(), console.JoinOrDash(v.Mounts), console.OrDash(v.Claim), condition, console.JoinOrDash(v.Nodes), originText(v.Origin), v.ID,
+			v.Name, typeOf(v), v.Bytes.String(), console.JoinOrDash(v.Mounts), console.OrDash(v.Claim), condition,
+			console.JoinOrDash(v.Nodes), originText(v.Origin), v.ID,
 		})
 	}
 	return t
@@ -261,7 +263,8 @@ func volumeShow() *cobra.Command {
 func describeVolume(out io.Writer, v csiclient.Volume, usage *csiclient.Usage) {
 	fmt.Fprintf(out, "name        %s\nid          %s\ndriver      %s\nsize        %s (%d bytes)\n",
 		v.Name, v.ID, v.Driver, v.Bytes, int64(v.Bytes))
-	fmt.Fprintf(out, "condition   %s\nnodes       %s\nmounted at  %s\n", v.Condition, console.JoinOrDash(v.Nodes), console.JoinOrDash(v.Mounts))
+	fmt.Fprintf(out, "condition   %s\nnodes       %s\nmounted at  %s\n", v.Condition, console.JoinOrDash(v.Nodes),
+		console.JoinOrDash(v.Mounts))
 	fmt.Fprintf(out, "claim       %s\nsource      %s\n", console.OrDash(v.Claim), originText(v.Origin))
 	if usage != nil && usage.Used > 0 {
 		fmt.Fprintf(out, "used        %s of %s\n", usage.Used, usage.Total)

@@ -30,7 +30,8 @@ func volumeRollback() *cobra.Command {
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if to == "" {
-				return fault.New(fault.Invalid, "name the snapshot with --to: `%s volume snapshot list %s` shows them", console.Self(cmd), shell.Quote(args[0]))
+				return fault.New(fault.Invalid, "name the snapshot with --to: `%s volume snapshot list %s` shows them", console.Self(cmd),
+					shell.Quote(args[0]))
 			}
 			return withVolume(cmd, args[0], func(ctx context.Context, c *csiclient.Client, v csiclient.Volume) error {
 				s, err := volumeOperations(cmd, c).CheckRollback(ctx, v, to)

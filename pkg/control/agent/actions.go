@@ -62,9 +62,9 @@ func (a *Agent) act(ctx context.Context, action agentapi.Action) (agentapi.Actio
 }
 
 // freeDisks looks up the disks that a plan is going to use.
-func (a *hardware) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) {
+func (h *hardware) freeDisks(ids []storage.DiskID) (list []layout.Disk, err error) {
 	for _, id := range ids {
-		d, err := disk.Named(a.Inventory().Disks, string(id))
+		d, err := disk.Named(h.Inventory().Disks, string(id))
 		if err == nil {
 			err = disk.Untaken(d)
 		}
@@ -78,8 +78,8 @@ func (a *hardware) freeDisks(ids []storage.DiskID) (list []layout.Disk, err erro
 
 // planNewStack plans a stack with ext4. The user cannot choose the mount point, so the web page cannot be used to mount over a system
 // directory.
-func (a *hardware) planNewStack(action agentapi.Action) (plan.Plan, error) {
-	disks, err := a.freeDisks(action.Disks)
+func (h *hardware) planNewStack(action agentapi.Action) (plan.Plan, error) {
+	disks, err := h.freeDisks(action.Disks)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -89,11 +89,11 @@ func (a *hardware) planNewStack(action agentapi.Action) (plan.Plan, error) {
 	if err != nil {
 		return p, err
 	}
-	if _, exists, err := a.Ledger.Stack(action.Name); err != nil || exists {
+	if _, exists, err := h.Ledger.Stack(action.Name); err != nil || exists {
 		return p, cmp.Or(err, fault.New(fault.Exists,
 			"storage stack %s already exists: choose another name, or add the disks to it", action.Name))
 	}
-	return p, cmp.Or(a.Ledger.CheckMount(volume.MountPoint, action.Name), checkHidesNothing(volume.MountPoint))
+	return p, cmp.Or(h.Ledger.CheckMount(volume.MountPoint, action.Name), checkHidesNothing(volume.MountPoint))
 }
 
 // checkHidesNothing accepts a mount point that is missing, or that is an empty directory with nothing mounted on it.
@@ -106,12 +106,12 @@ func checkHidesNothing(mount string) error {
 		"choose another name for the stack", mount)
 }
 
-func (a *hardware) planStackChange(ctx context.Context, action agentapi.Action) (plan.Plan, error) {
-	s, exists, err := a.Ledger.Stack(action.Name)
+func (h *hardware) planStackChange(ctx context.Context, action agentapi.Action) (plan.Plan, error) {
+	s, exists, err := h.Ledger.Stack(action.Name)
 	if err != nil || !exists {
-		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "there is no storage stack %q on %s", action.Name, a.Node))
+		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "there is no storage stack %q on %s", action.Name, h.Node))
 	}
-	disks, err := a.freeDisks(action.Disks)
+	disks, err := h.freeDisks(action.Disks)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -124,8 +124,8 @@ func (a *hardware) planStackChange(ctx context.Context, action agentapi.Action) 
 		change.Add, change.Replace = nil, []layout.Replacement{{Old: action.Old, New: disks[0]}}
 	}
 	_, p, err := s.Grow(change, copyRate)
-	if err == nil && a.Fits != nil {
-		err = a.Fits(ctx, p)
+	if err == nil && h.Fits != nil {
+		err = h.Fits(ctx, p)
 	}
 	return p, err
 }

@@ -15,8 +15,8 @@ import (
 )
 
 // knownOSDDisks returns the last known disks of this node's OSDs, ordered by their IDs.
-func (a *hardware) knownOSDDisks() ([]osdDisk, error) {
-	known, err := readOSDDisks(a.Ledger.OSDsFile())
+func (h *hardware) knownOSDDisks() ([]osdDisk, error) {
+	known, err := readOSDDisks(h.Ledger.OSDsFile())
 	list := slices.DeleteFunc(slices.Collect(maps.Values(known)), func(d osdDisk) bool { return d.ID == nil || d.Moved })
 	slices.SortFunc(list, func(a, b osdDisk) int { return *a.ID - *b.ID })
 	return list, err
@@ -49,9 +49,9 @@ func addDeadDisks(node *agentapi.Node, known []osdDisk, inventory []storage.Disk
 }
 
 // deadOSDDisks lists the disks of OSDs that are gone or cannot be read.
-func (a *hardware) deadOSDDisks() (ids []storage.DiskID) {
-	known, _ := a.knownOSDDisks() // the report has the error
-	disks := a.Inventory().Disks
+func (h *hardware) deadOSDDisks() (ids []storage.DiskID) {
+	known, _ := h.knownOSDDisks() // the report has the error
+	disks := h.Inventory().Disks
 	for _, k := range known {
 		if !k.Retired && !slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.ID == k.Disk && !k.isDead(d) }) {
 			ids = append(ids, k.Disk)
@@ -61,14 +61,14 @@ func (a *hardware) deadOSDDisks() (ids []storage.DiskID) {
 }
 
 // planNewDisk keeps the OSD's encryption, which a dead disk can no longer show.
-func (a *hardware) planNewDisk(ctx context.Context, id int, next storage.DiskID) (plan.Plan, error) {
-	if a.OSDs == nil {
+func (h *hardware) planNewDisk(ctx context.Context, id int, next storage.DiskID) (plan.Plan, error) {
+	if h.OSDs == nil {
 		return plan.Plan{}, agentapi.ErrNoCluster
 	}
-	known, err := a.knownOSDDisks()
+	known, err := h.knownOSDDisks()
 	i := slices.IndexFunc(known, func(d osdDisk) bool { return *d.ID == id && !d.Retired })
 	if err != nil || i < 0 {
-		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "osd.%d is not known on a disk of %s: try again in a minute", id, a.Node))
+		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "osd.%d is not known on a disk of %s: try again in a minute", id, h.Node))
 	}
-	return a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: agentapi.NewDisk, ID: id, Disk: string(next), Encrypt: known[i].Encrypt})
+	return h.OSDs.Plan(ctx, agentapi.OSDRequest{Do: agentapi.NewDisk, ID: id, Disk: string(next), Encrypt: known[i].Encrypt})
 }

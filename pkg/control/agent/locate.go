@@ -34,15 +34,15 @@ func (l *locator) replace(start func() (stop func(), err error)) (err error) {
 	return err
 }
 
-func (a *hardware) bays() enclosure.Machine { return enclosure.Machine{Root: cmp.Or(a.Root, "/")} }
+func (h *hardware) bays() enclosure.Machine { return enclosure.Machine{Root: cmp.Or(h.Root, "/")} }
 
 // locate flashes a disk's light for enclosure.Duration. If the disk has no locate LED, locate reads from it so that its activity light
 // flashes.
 // If the disk is missing or failing, locate reads from all other disks instead, so that only its light stays dark. Reads could make a
 // failing disk fail completely.
-func (a *hardware) locate(id storage.DiskID) (agentapi.ActionResult, error) {
-	sight, disks := a.Observed(), slices.DeleteFunc(slices.Clone(a.Inventory().Disks), func(d storage.Disk) bool { return !supportsHealth(d) })
-	dark := append(sight.failing(), a.deadOSDDisks()...)
+func (h *hardware) locate(id storage.DiskID) (agentapi.ActionResult, error) {
+	sight, disks := h.Observed(), slices.DeleteFunc(slices.Clone(h.Inventory().Disks), func(d storage.Disk) bool { return !supportsHealth(d) })
+	dark := append(sight.failing(), h.deadOSDDisks()...)
 	for _, m := range sight.Missing {
 		dark = append(dark, m.Disk)
 	}
@@ -51,9 +51,9 @@ func (a *hardware) locate(id storage.DiskID) (agentapi.ActionResult, error) {
 	method := enclosure.Activity
 	switch {
 	case i < 0 && !slices.Contains(dark, id):
-		return agentapi.ActionResult{}, fault.New(fault.NotFound, "there is no disk %s on %s", id, a.Node)
-	case i >= 0 && a.bays().HasLED(disks[i].Name):
-		return agentapi.ActionResult{Located: enclosure.LED}, a.locator.replace(func() (func(), error) { return a.light(disks[i]) })
+		return agentapi.ActionResult{}, fault.New(fault.NotFound, "there is no disk %s on %s", id, h.Node)
+	case i >= 0 && h.bays().HasLED(disks[i].Name):
+		return agentapi.ActionResult{Located: enclosure.LED}, h.locator.replace(func() (func(), error) { return h.light(disks[i]) })
 	case !slices.Contains(dark, id):
 		disks = disks[i : i+1]
 	case other >= 0:
@@ -63,16 +63,16 @@ func (a *hardware) locate(id storage.DiskID) (agentapi.ActionResult, error) {
 	default:
 		method, disks = enclosure.Dark, slices.DeleteFunc(disks, func(d storage.Disk) bool { return d.ID == id })
 	}
-	return agentapi.ActionResult{Located: method}, a.locator.replace(func() (func(), error) { return a.flash(disks) })
+	return agentapi.ActionResult{Located: method}, h.locator.replace(func() (func(), error) { return h.flash(disks) })
 }
 
-func (a *hardware) light(d storage.Disk) (stop func(), err error) {
-	if err := a.bays().SetLED(d.Name, true); err != nil {
+func (h *hardware) light(d storage.Disk) (stop func(), err error) {
+	if err := h.bays().SetLED(d.Name, true); err != nil {
 		return nil, err
 	}
 	off := sync.OnceFunc(func() {
-		if err := a.bays().SetLED(d.Name, false); err != nil {
-			a.Log.Warn("cannot turn off a locate LED", logging.KeyDisk, d.ID, logging.KeyError, err)
+		if err := h.bays().SetLED(d.Name, false); err != nil {
+			h.Log.Warn("cannot turn off a locate LED", logging.KeyDisk, d.ID, logging.KeyError, err)
 		}
 	})
 	timer := time.AfterFunc(enclosure.Duration, off)
@@ -86,11 +86,11 @@ func (a *hardware) light(d storage.Disk) (stop func(), err error) {
 const flashCheck = time.Second
 
 // flash fails if one of the disks cannot be read, because the lights would then point at the wrong disk.
-func (a *hardware) flash(disks []storage.Disk) (stop func(), err error) {
+func (h *hardware) flash(disks []storage.Disk) (stop func(), err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), enclosure.Duration)
 	results := make(chan error, len(disks))
 	for _, d := range disks {
-		go func() { results <- a.bays().Flash(ctx, d.Name, int64(d.Size)) }() // never awaited: a read from a hung disk may not return
+		go func() { results <- h.bays().Flash(ctx, d.Name, int64(d.Size)) }() // never awaited: a read from a hung disk may not return
 	}
 	select {
 	case err = <-results:

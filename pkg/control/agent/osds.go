@@ -213,8 +213,14 @@ func busyVolumes(e ledger.Entry) []plan.DiskID {
 
 // osdRoutes adds the API's routes for OSDs.
 func (a *Agent) osdRoutes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+agentapi.PathOSDs, jsonrpc.HandleRequest(a.Log, bodyLimit, func(r *http.Request) ([]agentapi.OSD, error) { return a.OSDs.List(r.Context()) }))
-	mux.HandleFunc("POST "+agentapi.PathActivate, jsonrpc.HandleRequest(a.Log, bodyLimit, func(r *http.Request) ([]int, error) { return a.activate(r.Context()) }))
+	mux.HandleFunc("GET "+agentapi.PathOSDs, jsonrpc.HandleRequest(a.Log, bodyLimit, func(r *http.Request) ([]agentapi.OSD,
+		error) {
+		return a.OSDs.List(r.Context())
+	}))
+	mux.HandleFunc("POST "+agentapi.PathActivate, jsonrpc.HandleRequest(a.Log, bodyLimit, func(r *http.Request) ([]int,
+		error) {
+		return a.activate(r.Context())
+	}))
 	mux.HandleFunc("POST "+agentapi.PathOSDPlan, jsonrpc.HandleRequest(a.Log, bodyLimit, a.planOSD))
 }
 

@@ -52,10 +52,10 @@ func (a *Agent) report(context.Context, struct{}) (agentapi.Node, error) {
 	return node, errors.Join(err, a.addStacks(&node, sight))
 }
 
-func (a *hardware) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) agentapi.Disk {
+func (h *hardware) describeDisk(d storage.Disk, all []storage.Disk, sight Sight) agentapi.Disk {
 	health, _ := sight.HealthOf(d.ID)
 	shown := agentapi.Disk{
-		ID: d.ID, Device: d.Name, Serial: d.Serial, WWN: d.WWN, Model: d.Model, Bay: a.bays().Slot(d.Name), Size: d.Size, SSD: !d.Rotational,
+		ID: d.ID, Device: d.Name, Serial: d.Serial, WWN: d.WWN, Model: d.Model, Bay: h.bays().Slot(d.Name), Size: d.Size, SSD: !d.Rotational,
 		Health: cmp.Or(health.Known(), smart.Unknown), Concerns: health.Concerns,
 		Temperature: max(0, health.Temperature), Hours: max(0, health.PowerOnHours), // -1 means not reported
 
@@ -72,7 +72,7 @@ func (a *hardware) describeDisk(d storage.Disk, all []storage.Disk, sight Sight)
 	}
 	for _, part := range all {
 		if part.Name == d.Name || part.Parent == d.Name || part.ID.OfPart() && slices.Contains(part.Slaves, d.Name) {
-			shown.OSDs = append(shown.OSDs, osdsOn(part, a.FSID)...)
+			shown.OSDs = append(shown.OSDs, osdsOn(part, h.FSID)...)
 		}
 	}
 	slices.Sort(shown.OSDs)

@@ -28,9 +28,15 @@ func (a *Agent) Serve(ctx context.Context, listener net.Listener) error {
 // Handler routes the API's paths.
 func (a *Agent) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+agentapi.PathStatus, jsonrpc.HandleRequest(a.Log, bodyLimit, func(*http.Request) (agentapi.Status, error) { return a.Status() }))
+	mux.HandleFunc("GET "+agentapi.PathStatus, jsonrpc.HandleRequest(a.Log, bodyLimit, func(*http.Request) (agentapi.Status,
+		error) {
+		return a.Status()
+	}))
 	mux.HandleFunc("GET "+agentapi.PathInventory, jsonrpc.HandleRequest(a.Log, bodyLimit, a.inventory))
-	mux.HandleFunc("GET "+agentapi.PathPlans, jsonrpc.HandleRequest(a.Log, bodyLimit, func(*http.Request) ([]agentapi.Plan, error) { return a.Plans() }))
+	mux.HandleFunc("GET "+agentapi.PathPlans, jsonrpc.HandleRequest(a.Log, bodyLimit, func(*http.Request) ([]agentapi.Plan,
+		error) {
+		return a.Plans()
+	}))
 	mux.HandleFunc("POST "+agentapi.PathPlans, jsonrpc.HandleRequest(a.Log, bodyLimit, a.propose))
 	mux.HandleFunc("GET "+agentapi.PathPlans+"/{id}/"+agentapi.PathWatch, a.watch)
 	mux.HandleFunc("POST "+agentapi.PathPlans+"/{id}/{verb}", jsonrpc.HandleRequest(a.Log, bodyLimit, a.verb))

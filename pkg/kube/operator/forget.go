@@ -24,8 +24,7 @@ func (c *clusterReconciler) claimState(cluster *v1alpha1.CephCluster) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
 	if c.owner.uid != "" && c.owner.uid != cluster.UID {
-		c.forgetByName(c.owner.name)
-		c.forgetOwner()
+		c.dropState(c.owner.name, true)
 	}
 	c.owner.name, c.owner.uid, c.owner.isDeleted = client.ObjectKeyFromObject(cluster), cluster.UID, false
 }
@@ -34,24 +33,22 @@ func (c *clusterReconciler) claimState(cluster *v1alpha1.CephCluster) {
 func (c *clusterReconciler) forget(name client.ObjectKey) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
-	c.forgetByName(name)
-	if c.owner.name == name && !c.owner.isDeleted {
-		c.owner.isDeleted = true
-		c.forgetOwner()
-	}
+	isOwner := c.owner.name == name && !c.owner.isDeleted
+	c.owner.isDeleted = c.owner.isDeleted || isOwner
+	c.dropState(name, isOwner)
 }
 
-func (c *clusterReconciler) forgetByName(name client.ObjectKey) {
+// dropState drops the state of a name, and for the owner also the state that exists only once. The caller holds owner.mu.
+func (c *clusterReconciler) dropState(name client.ObjectKey, isOwner bool) {
 	c.observer.Forget(name)
 	c.notifiers.Forget(name)
 	c.ui.Forget(name.Name)
 	c.waiting.set(name, nil)
 	c.ownChecks.Delete(name.Name)
 	c.lostVolumes.Delete(name.Name)
-}
-
-// forgetOwner drops the state that exists only once. The caller holds owner.mu.
-func (c *clusterReconciler) forgetOwner() {
+	if !isOwner {
+		return
+	}
 	c.absences.Reset()
 	c.jobs.ForgetAll()
 	for _, part := range []interface{ Forget() }{c.workloads, c.problems, c.certificates, c.keys, c.disruption} {

@@ -228,8 +228,8 @@ func (s *Service) withSession(ctx context.Context, do func(context.Context, *ses
 
 func (x *access) say(format string, args ...any) { x.progress(fmt.Sprintf(format, args...)) }
 
-func (s *machine) path(names ...string) string {
-	return filepath.Join(s.DataDir, DirName, filepath.Join(names...))
+func (m *machine) path(names ...string) string {
+	return filepath.Join(m.DataDir, DirName, filepath.Join(names...))
 }
 
 // lookUp returns the record of a volume or snapshot in any state, or nil.

@@ -64,9 +64,9 @@ func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (
 }
 
 // checkChoice returns an error with two IDs if the user may have meant another backup than the chosen one.
-func (s *machine) checkChoice(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector) error {
-	isOwn := func(b backup.Backup) bool { return b.Volume.Cluster == s.FSID }
-	doubt := selector.Doubt(withoutTargets(found), chosen.Backup, isOwn, s.Now())
+func (m *machine) checkChoice(chosen backupapi.Backup, found []backupapi.Backup, selector backup.Selector) error {
+	isOwn := func(b backup.Backup) bool { return b.Volume.Cluster == m.FSID }
+	doubt := selector.Doubt(withoutTargets(found), chosen.Backup, isOwn, m.Now())
 	if doubt == nil {
 		return nil
 	}

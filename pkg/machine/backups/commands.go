@@ -46,49 +46,49 @@ type commandPair struct {
 // owedSuffix marks a copy of the file that exists from before the first command until the second one has run.
 const owedSuffix = ".owed"
 
-func (s *machine) commandPath(name string) string {
-	return filepath.Join(s.DataDir, CommandsDirName, filepath.Base(name))
+func (m *machine) commandPath(name string) string {
+	return filepath.Join(m.DataDir, CommandsDirName, filepath.Base(name))
 }
 
-func (s *machine) commandFiles() []fs.DirEntry {
-	entries, _ := os.ReadDir(filepath.Join(s.DataDir, CommandsDirName)) // the directory may not exist
+func (m *machine) commandFiles() []fs.DirEntry {
+	entries, _ := os.ReadDir(filepath.Join(m.DataDir, CommandsDirName)) // the directory may not exist
 	return entries
 }
 
-func (s *machine) readCommands(name string) (pair commandPair, err error) {
-	data, err := os.ReadFile(s.commandPath(name))
+func (m *machine) readCommands(name string) (pair commandPair, err error) {
+	data, err := os.ReadFile(m.commandPath(name))
 	if err == nil && json.Unmarshal(data, &pair) != nil { // the error could quote a password
-		err = fault.New(fault.Precondition, "%s is damaged", s.commandPath(name))
+		err = fault.New(fault.Precondition, "%s is damaged", m.commandPath(name))
 	}
 	return pair, err
 }
 
-func (s *machine) writeCommands(name string, pair commandPair) error {
+func (m *machine) writeCommands(name string, pair commandPair) error {
 	data, err := json.Marshal(pair)
-	if err = cmp.Or(err, os.MkdirAll(filepath.Join(s.DataDir, CommandsDirName), 0o700)); err != nil {
+	if err = cmp.Or(err, os.MkdirAll(filepath.Join(m.DataDir, CommandsDirName), 0o700)); err != nil {
 		return err
 	}
-	return durable.WriteFile(s.commandPath(name), data, 0o600)
+	return durable.WriteFile(m.commandPath(name), data, 0o600)
 }
 
 // commandsOf returns the commands of a volume that has them on this machine.
-func (s *machine) commandsOf(v volumeState) (commandPair, error) {
-	pair, err := s.readCommands(v.Commands.File)
+func (m *machine) commandsOf(v volumeState) (commandPair, error) {
+	pair, err := m.readCommands(v.Commands.File)
 	if err == nil && volumeKey(pair.Type, pair.Volume) != v.key() {
 		err = errors.New("they belong to another volume")
 	}
 	if err != nil {
 		return commandPair{}, fmt.Errorf("read the volume's commands: %w; set them again with `%s`", err,
-			s.Command("volume", "protect", v.Name, "--before", "COMMAND", "--after", "COMMAND"))
+			m.Command("volume", "protect", v.Name, "--before", "COMMAND", "--after", "COMMAND"))
 	}
 	return pair, nil
 }
 
 // applyCommands changes a volume's commands, and returns them if this machine has them.
-func (s *machine) applyCommands(v *volumeState, request backupapi.ProtectRequest) (pair commandPair, err error) {
+func (m *machine) applyCommands(v *volumeState, request backupapi.ProtectRequest) (pair commandPair, err error) {
 	var unknown error
-	if on := v.Commands.Machine; on == s.Machine {
-		pair, unknown = s.commandsOf(*v)
+	if on := v.Commands.Machine; on == m.Machine {
+		pair, unknown = m.commandsOf(*v)
 	} else if on != "" {
 		unknown = fault.New(fault.Precondition,
 			"the volume's commands are on %s: change them there, or replace both with --before and --after", on)
@@ -109,11 +109,11 @@ func (s *machine) applyCommands(v *volumeState, request backupapi.ProtectRequest
 	if pair.Before+pair.After == "" {
 		return pair, nil
 	}
-	v.Commands = commandsRef{Machine: s.Machine, File: rand.Text()}
+	v.Commands = commandsRef{Machine: m.Machine, File: rand.Text()}
 	if request.DryRun {
 		return pair, nil
 	}
-	return pair, s.writeCommands(v.Commands.File, pair)
+	return pair, m.writeCommands(v.Commands.File, pair)
 }
 
 // noteLostCommands notifies all machines that a volume's commands are gone with their machine, or with its data directory.

@@ -126,7 +126,9 @@ func (x repositories) deleteFrom(ctx context.Context, t target, repo restic.Repo
 }
 
 // forgetBackup makes the status stop reporting a backup that is about to be deleted. Call undo if the backup is known to remain.
-func (x repositories) forgetBackup(ctx context.Context, t target, doomed backup.Backup, others []backup.Backup) (undo func() error, err error) {
+func (x repositories) forgetBackup(
+	ctx context.Context, t target, doomed backup.Backup, others []backup.Backup,
+) (undo func() error, err error) {
 	v, err := load[volumeState](ctx, x.store, volumeKey(doomed.Volume.Type, doomed.Volume.Name))
 	before := v.History[t.Name]
 	set := func(next history) error {

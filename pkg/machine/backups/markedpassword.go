@@ -30,10 +30,10 @@ func openWithEitherPassword(ctx context.Context, repo *restic.Repository) (strin
 
 // ensurePlainKey lets the plain password open a repository whose password has a byte order mark. It only logs a failure, because the
 // repository may be read-only, and the next use tries again.
-func (s *machine) ensurePlainKey(ctx context.Context, name string, repo restic.Repository) {
+func (m *machine) ensurePlainKey(ctx context.Context, name string, repo restic.Repository) {
 	ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
 	defer cancel()
 	if err := repo.EnsurePlainKey(ctx); err != nil {
-		s.Log.Warn("cannot add the password without its byte order mark as a second key; will retry", "target", name, logging.KeyError, err)
+		m.Log.Warn("cannot add the password without its byte order mark as a second key; will retry", "target", name, logging.KeyError, err)
 	}
 }

@@ -181,14 +181,14 @@ func (x saver) recordRunningVolume(ctx context.Context, t target, v volumeState)
 	})
 }
 
-func (s *machine) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
+func (m *machine) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
 	volume := backup.Volume{
-		Cluster: s.FSID, Lineage: v.ID, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block, Parameters: r.Parameters,
+		Cluster: m.FSID, Lineage: v.ID, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block, Parameters: r.Parameters,
 		Snapshots: v.Snapshots, Backups: v.Backups, Options: v.Options, Target: backup.RuleTarget{Name: v.Target},
 		Commands: v.Commands.Machine != "" || v.CommandsLost,
 	}
-	if s.PeerOf != nil {
-		volume.Mirror = s.PeerOf(r.Driver, r.Name)
+	if m.PeerOf != nil {
+		volume.Mirror = m.PeerOf(r.Driver, r.Name)
 	}
 	if i := slices.IndexFunc(targets, func(t target) bool { return t.Name == v.Target }); i >= 0 {
 		volume.Target.Repository = targets[i].Repository

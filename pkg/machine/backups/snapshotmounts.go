@@ -119,8 +119,8 @@ func (s *Service) CloseSnapshots(ctx context.Context) error {
 	return s.withSession(ctx, func(ctx context.Context, x *session) error { return x.temporaries.closeSnapshots(ctx, 0) })
 }
 
-func (s *machine) browsedVolumes() []fs.DirEntry {
-	entries, _ := os.ReadDir(s.path(browsedDir)) // the directory may not exist
+func (m *machine) browsedVolumes() []fs.DirEntry {
+	entries, _ := os.ReadDir(m.path(browsedDir)) // the directory may not exist
 	return entries
 }
 

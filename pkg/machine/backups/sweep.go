@@ -82,11 +82,11 @@ func (x temporaries) freeSnapshots(ctx context.Context, t target) (failure strin
 }
 
 // sweepDue is false once a cluster without targets is known to have no stray snapshot.
-func (s *machine) sweepDue(v view) bool {
-	s.sweeping.Lock()
-	defer s.sweeping.Unlock()
-	s.noStrays = s.noStrays && len(v.targets) == 0
-	return !s.noStrays && time.Since(s.swept) >= sweepInterval
+func (m *machine) sweepDue(v view) bool {
+	m.sweeping.Lock()
+	defer m.sweeping.Unlock()
+	m.noStrays = m.noStrays && len(v.targets) == 0
+	return !m.noStrays && time.Since(m.swept) >= sweepInterval
 }
 
 // sweepSnapshots deletes the stray snapshots of all targets, also of removed ones.

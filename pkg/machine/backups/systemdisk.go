@@ -14,8 +14,8 @@ import (
 )
 
 // checkMounted refuses a directory below one of the roots if no other disk is mounted there.
-func (s *machine) checkMounted(r backupapi.AddRequest, roots []string) error {
-	if r.SystemDisk || !filepath.IsAbs(r.Location) || !datadir.IsUnmounted(s.DataDir, r.Location, roots) {
+func (m *machine) checkMounted(r backupapi.AddRequest, roots []string) error {
+	if r.SystemDisk || !filepath.IsAbs(r.Location) || !datadir.IsUnmounted(m.DataDir, r.Location, roots) {
 		return nil
 	}
 	err := fault.New(fault.Precondition, "no other disk is mounted at %s, so the backups would be lost together with the system or the "+
@@ -38,6 +38,6 @@ func freeSpace(location string) *storage.Bytes {
 	return new(storage.Bytes(stat.Bavail) * storage.Bytes(stat.Bsize))
 }
 
-func (s *machine) isOnSystemDisk(location string) bool {
-	return filepath.IsAbs(location) && datadir.IsOnSystemDisk(s.DataDir, location)
+func (m *machine) isOnSystemDisk(location string) bool {
+	return filepath.IsAbs(location) && datadir.IsOnSystemDisk(m.DataDir, location)
 }

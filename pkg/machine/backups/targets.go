@@ -84,7 +84,7 @@ func (x repositories) findTarget(ctx context.Context, name string) (target, erro
 	return target{}, fault.New(fault.NotFound, "there is no backup target %q; the targets are: %s", name, strings.Join(names, ", "))
 }
 
-func (s *machine) reaches(t target) bool { return t.Machine == "" || t.Machine == s.Machine }
+func (m *machine) reaches(t target) bool { return t.Machine == "" || t.Machine == m.Machine }
 
 // lockWait is how long restic waits for another program's lock, such as that of another cluster's backup.
 const lockWait = 10 * time.Minute
@@ -119,12 +119,12 @@ func (x repositories) repository(t target) (restic.Repository, error) {
 const ownCaches = "caches"
 
 // prepareCache creates a cache directory, and repairs it before its first use by this process.
-func (s *machine) prepareCache(dir string) error {
-	repair, _ := s.repairs.LoadOrStore(dir, new(sync.Once))
+func (m *machine) prepareCache(dir string) error {
+	repair, _ := m.repairs.LoadOrStore(dir, new(sync.Once))
 	if once, ok := repair.(*sync.Once); ok {
 		once.Do(func() {
 			if err := restic.RepairCache(dir); err != nil {
-				s.Log.Warn("cannot check restic's cache; delete the directory if backups are slow", logging.KeyPath, dir, logging.KeyError, err)
+				m.Log.Warn("cannot check restic's cache; delete the directory if backups are slow", logging.KeyPath, dir, logging.KeyError, err)
 			}
 		})
 	}
@@ -132,8 +132,8 @@ func (s *machine) prepareCache(dir string) error {
 }
 
 // hostForLocks is unique among the clusters that share a repository, whose machines may all be called "nas".
-func (s *machine) hostForLocks() string {
-	return fmt.Sprintf("%.50s-%.4x", s.Machine, sha256.Sum256([]byte(s.FSID+s.Machine)))
+func (m *machine) hostForLocks() string {
+	return fmt.Sprintf("%.50s-%.4x", m.Machine, sha256.Sum256([]byte(m.FSID+m.Machine)))
 }
 
 // openTimeout limits the first contact with a target, which restic would retry for a long time.

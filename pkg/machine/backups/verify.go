@@ -87,18 +87,18 @@ func (x saver) chooseTested(all []backup.Backup, t target, volumes []volumeState
 	return chosen, x.requireLast(all, t, volumes)
 }
 
-func (s *machine) requireLast(all []backup.Backup, t target, volumes []volumeState) (err error) {
+func (m *machine) requireLast(all []backup.Backup, t target, volumes []volumeState) (err error) {
 	for _, v := range volumes {
-		err = cmp.Or(err, backup.Require(all, s.identityOf(v), v.History[t.Name].Last))
+		err = cmp.Or(err, backup.Require(all, m.identityOf(v), v.History[t.Name].Last))
 	}
 	return err
 }
 
-func (s *machine) identityOf(v volumeState) backup.Volume {
-	return backup.Volume{Cluster: s.FSID, Name: v.Name, Type: v.Type}
+func (m *machine) identityOf(v volumeState) backup.Volume {
+	return backup.Volume{Cluster: m.FSID, Name: v.Name, Type: v.Type}
 }
 
-func (s *machine) wrote(b backup.Backup, v volumeState) bool { return b.Volume.Same(s.identityOf(v)) }
+func (m *machine) wrote(b backup.Backup, v volumeState) bool { return b.Volume.Same(m.identityOf(v)) }
 
 func (x saver) testByHand(ctx context.Context, request backupapi.TestRequest) (result backupapi.Tested, err error) {
 	t, err := x.repositories.findTarget(ctx, request.Target)

@@ -40,6 +40,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/tests/harness/boards"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 )
@@ -53,8 +55,8 @@ type alertCase struct {
 
 // crashOSD supervises an OSD that exits at once, until it counts as a crash loop.
 func (c *scene) crashOSD() {
-	c.must(os.MkdirAll(c.s.paths.Log(), 0o700))
-	_, err := c.s.children.Supervise("osd.0", command.Cmd{Name: "false", Args: []string{c.s.dir}})
+	c.must(os.MkdirAll(c.s.in.Paths.Log(), 0o700))
+	_, err := c.s.children.Supervise("osd.0", command.Cmd{Name: "false", Args: []string{c.s.in.Dir}})
 	defer c.s.children.Close()
 	c.must(cmp.Or(err, wait.Within(c.t.Context(), time.Minute, "no crash loop", "", func(context.Context) (bool, error) {
 		_, looping := c.s.children.Status("osd.0")
@@ -72,11 +74,11 @@ func volumeHas(space csiclient.Space) func(*scene) {
 // addMember makes the scene's machine m1, and adds m2 with the result of the last contact.
 func (c *scene) addMember(report members.Report, err error) {
 	other := roster.Machine{Name: "m2", Key: "k"}
-	c.s.state.Member, c.s.member.Name, c.s.own.checked = "m1", "m1", time.Now().Add(time.Hour)
-	c.s.member.Use(&roster.Roster{
+	c.s.in.State.Member, c.s.in.Member.Name, c.s.own.Checked = "m1", "m1", time.Now().Add(time.Hour)
+	c.s.in.Member.Use(&roster.Roster{
 		Machines: []roster.Machine{{Name: "m1"}, other}, Coordinators: []roster.Coordinator{{Name: "c1", Machine: "m1"}},
 	})
-	c.s.member.Record(other, report, err)
+	c.s.in.Member.Record(other, report, err)
 }
 
 func alertCases() []alertCase {
@@ -95,18 +97,19 @@ func alertCases() []alertCase {
 			check := csiclient.MountCheck{Targets: []string{"/mnt/data"}, State: csiclient.MountWorks, Eviction: "evicted"}
 			c.s.mounts.Record([]mounts.Status{{MountCheck: check}})
 		}},
-		{"the disk of an OSD is dead", "HoldfastDiskFailing", codes.OSDDiskDead, func(c *scene) { c.seen.dead = []deadDisk{{osd: 1}} }},
+		{"the disk of an OSD is dead", "HoldfastDiskFailing", codes.OSDDiskDead,
+			func(c *scene) { c.seen.Dead = []installation.DeadDisk{{OSD: 1}} }},
 		{"PGs are damaged", "HoldfastDataDamaged", codes.DataDamaged, cephSays("PG_DAMAGED")},
-		{"a volume's image was removed", "HoldfastDataDamaged", codes.VolumeLost, func(c *scene) { c.s.observer.orphans.lost = 1 }},
+		{"a volume's image was removed", "HoldfastDataDamaged", codes.VolumeLost, func(c *scene) { c.s.observer.orphans.Lost = 1 }},
 		{"a pool is full", "HoldfastFull", codes.PoolFull, cephSays("POOL_FULL")},
-		{"the host is full", "HoldfastFull", codes.HostFull, func(c *scene) { c.seen.hostFree = storage.MiB }},
+		{"the host is full", "HoldfastFull", codes.HostFull, func(c *scene) { c.seen.HostFree = storage.MiB }},
 		{"a stack does not come up", "HoldfastStorageDown", codes.StackDown, (*scene).breakStack},
 		{"an array does not run", "HoldfastStorageDown", codes.ArrayDown, func(c *scene) {
 			c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a"}}
 		}},
 		{"no metadata server runs", "HoldfastServiceDown", codes.MDSDown, cephSays("MDS_ALL_DOWN")},
 		{"no manager runs", "HoldfastServiceDown", codes.MgrDown, cephSays("MGR_DOWN")},
-		{"the address is lost", "HoldfastServiceDown", codes.AddressLost, func(c *scene) { c.s.state.Address = "198.51.100.201" }},
+		{"the address is lost", "HoldfastServiceDown", codes.AddressLost, func(c *scene) { c.s.in.State.Address = "198.51.100.201" }},
 		{"a machine does not respond", "HoldfastOSDDown", codes.MachineDown, func(c *scene) {
 			c.addMember(members.Report{}, errors.New("no route to host"))
 		}},
@@ -115,10 +118,10 @@ func alertCases() []alertCase {
 		}},
 		{"an OSD has another history", "HoldfastOSDDown", codes.OSDDiverged, func(c *scene) {
 			c.addMember(members.Report{}, nil)
-			dir := c.s.paths.Data(config.OSDRef(0))
+			dir := c.s.in.Paths.Data(config.OSDRef(0))
 			c.must(errors.Join(osdhold.Set(dir, osdhold.Hold{State: osdhold.Diverged}), os.WriteFile(dir+"/fsid", []byte("u"), 0o600)))
 		}},
-		{"a CSI socket is gone", "HoldfastServiceDown", codes.CSIDown, func(c *scene) { c.must(os.Remove(c.s.rbdSocket())) }},
+		{"a CSI socket is gone", "HoldfastServiceDown", codes.CSIDown, func(c *scene) { c.must(os.Remove(c.s.in.RBDSocket())) }},
 		{"the monitors are silent for a minute", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Minute }},
 		{"the monitors are silent for an hour", "HoldfastBlind", codes.MonUnreachable, func(c *scene) { c.age = time.Hour }},
 		{"the agent is silent", "HoldfastBlind", codes.MetricsSilent, func(c *scene) { c.silent = child.Agent }},
@@ -135,7 +138,7 @@ func alertCases() []alertCase {
 		{"a monitor is down", "HoldfastOSDDown", codes.MonDown, cephSays("MON_DOWN")},
 		{"a daemon ends again and again", "HoldfastOSDDown", codes.DaemonCrashloop, (*scene).crashOSD},
 		{"an OSD is nearly full", "HoldfastNearFull", codes.PoolNearFull, cephSays("OSD_NEARFULL")},
-		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.hostFree = storage.GiB }},
+		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.HostFree = storage.GiB }},
 		{"a volume is nearly full", "HoldfastVolumeFull", codes.VolumeNearFull, volumeHas(csiclient.Space{Total: 1000, Free: 99})},
 		{"a volume is full", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 9})},
 		{"a volume has no inodes", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 900, Inodes: 50})},
@@ -157,12 +160,12 @@ func alertCases() []alertCase {
 		{"the balancer is on", "HoldfastCoordinators", codes.BalancerOn, func(c *scene) { c.member.balancer = "on" }},
 		{"a certificate ends", "HoldfastCertificateExpires", codes.CertificateExpires, func(c *scene) { c.agent.Expires = time.Now }},
 		{"a volume does not open", "HoldfastKeys", codes.KeysMissing, func(c *scene) { c.s.locked.list.Store(&[]volumeapi.Record{{}}) }},
-		{"the keys are being tested", "", "", func(c *scene) { c.s.locked.err.Store(&errKeysUntested) }},
+		{"the keys are being tested", "", "", func(c *scene) { c.s.locked.err.Store(&verdict.ErrKeysUntested) }},
 		{"a removed machine has the keys", "HoldfastKeys", codes.KeysExposed, func(c *scene) {
 			c.addMember(members.Report{}, nil)
-			exposed := c.s.member.Roster().Clone()
-			exposed.Exposed, c.s.rotator.Members = []roster.Exposure{{Name: "m3"}}, c.s.member
-			c.s.member.Use(exposed)
+			exposed := c.s.in.Member.Roster().Clone()
+			exposed.Exposed, c.s.rotator.Members = []roster.Exposure{{Name: "m3"}}, c.s.in.Member
+			c.s.in.Member.Use(exposed)
 		}},
 		{"the parity of an array is wrong", "HoldfastDiskFailing", codes.ArrayMismatch, func(c *scene) {
 			c.sight.Arrays = []agent.ArraySight{{Stack: "media", Name: "a", Runs: true, Array: md.Array{Disks: 3, Mismatches: 8}}}

@@ -33,22 +33,22 @@ const shutdownGrace = 3 * time.Second
 
 // serve opens both listeners. The directory is locked, so an existing socket file is stale.
 func (s *Supervisor) serve(ctx context.Context) (*servers, error) {
-	local, err := listen.Private(ctx, supervisorapi.Socket(s.dir))
+	local, err := listen.Private(ctx, supervisorapi.Socket(s.in.Dir))
 	if err != nil {
 		return nil, err
 	}
-	public, err := metrics.Listen(ctx, s.state.Listen, s.issuer.machineIdentity)
+	public, err := metrics.Listen(ctx, s.in.State.Listen, s.issuer.MachineIdentity)
 	if err != nil {
 		local.Close()
-		return nil, listenError(s.state.Listen, err)
+		return nil, listenError(s.in.State.Listen, err)
 	}
-	all := &servers{log: func(err error) { s.tools.Log.Error("server stopped", logging.KeyError, err) }}
+	all := &servers{log: func(err error) { s.in.Tools.Log.Error("server stopped", logging.KeyError, err) }}
 	base := func(net.Listener) context.Context { return ctx }
 	server := &http.Server{Handler: s.publicHandler(), BaseContext: base, ReadHeaderTimeout: shutdownGrace}
 	s.metricsPort.listener, s.metricsPort.serve = public, func(l net.Listener) { all.serve(server, l) }
 	all.start(&http.Server{Handler: s.settings.afterChanges(s.localHandler()), BaseContext: base, ReadHeaderTimeout: shutdownGrace}, local)
 	all.start(server, public)
-	if s.isMember() {
+	if s.in.IsMember() {
 		if err := s.servePeers(ctx, all); err != nil {
 			all.close()
 			return nil, err
@@ -93,28 +93,28 @@ func (s *Supervisor) localHandler() http.Handler {
 	})
 	mux.HandleFunc("POST /v1/down", s.handleDown)
 	s.notifier.Register(mux)
-	mux.HandleFunc("POST "+supervisorapi.PathCSIFiles, jsonrpc.HandleAction(s.csi.handleCSIFiles))
+	mux.HandleFunc("POST "+supervisorapi.PathCSIFiles, jsonrpc.HandleAction(s.csi.HandleCSIFiles))
 	mux.HandleFunc("GET "+supervisorapi.PathKeys, s.handleKeys)
 	mux.HandleFunc("POST "+supervisorapi.PathKeys, jsonrpc.HandleAction(s.handleKeysExported))
 	machineapi.FindUnsaved.Handle(mux, s.findUnsaved)
 	machineapi.MoveMetrics.Handle(mux, s.moveMetrics)
-	if s.isClient() {
+	if s.in.IsClient() {
 		return mux
 	}
 	machineapi.ConfirmSaved.Handle(mux, s.confirmSaved)
 	machineapi.DeleteRescueCopies.Handle(mux, s.deleteRescueCopies)
-	s.registerClients(mux)
+	s.clients.registerClients(mux)
 	s.registerMachines(mux)
 	s.protection.Register(mux)
 	s.mirrors.Register(mux)
 	s.shares.Register(mux)
-	mux.HandleFunc("POST "+supervisorapi.PathYieldAgent, jsonrpc.HandleAction(s.processes.handleYieldAgent))
+	mux.HandleFunc("POST "+supervisorapi.PathYieldAgent, jsonrpc.HandleAction(s.processes.HandleYieldAgent))
 	mux.Handle("POST "+model.PathSettings, jsonrpc.Handle(s.ui.Change))
 	mux.Handle("POST "+model.PathAccounts, jsonrpc.Handle(s.ui.ChangeAccount))
 	mux.Handle("POST "+supervisorapi.PathGateway, jsonrpc.Handle(s.s3.Change))
-	mux.HandleFunc("POST "+supervisorapi.HandOverPath("{id}"), jsonrpc.HandleAction(s.processes.handleHandOver))
+	mux.HandleFunc("POST "+supervisorapi.HandOverPath("{id}"), jsonrpc.HandleAction(s.processes.HandleHandOver))
 	mux.HandleFunc("POST "+supervisorapi.PathAdmitPools,
-		jsonrpc.HandleAction(func(r *http.Request) error { return s.access.grantPoolAccess(r.Context()) }))
+		jsonrpc.HandleAction(func(r *http.Request) error { return s.access.GrantPoolAccess(r.Context()) }))
 	return mux
 }
 
@@ -134,5 +134,5 @@ func (s *Supervisor) publicHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", s.handleHealthz)
 	mux.HandleFunc("GET /metrics", s.handleMetrics)
-	return pki.RevokedKeys(func(key string) bool { return s.isMember() && slices.Contains(s.roster().Revoked, key) }).Handler(mux)
+	return pki.RevokedKeys(func(key string) bool { return s.in.IsMember() && slices.Contains(s.in.Roster().Revoked, key) }).Handler(mux)
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/membership"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/webpage"
 )
@@ -19,91 +22,96 @@ import (
 // This file creates the parts of the supervisor, and gives each the others that it needs.
 
 // newSupervisor creates the parts that do not depend on the directory's state.
-func newSupervisor(dir string, tools Tools) *Supervisor {
-	in := &installation{tools: tools, dir: dir, paths: config.Paths{Dir: dir}}
-	s := &Supervisor{installation: in, children: child.NewTable(in.paths, tools.Log), own: &ownReport{}, probing: keylock.New()}
-	s.life = &lifecycle{
-		log: tools.Log, started: time.Now(), stopping: make(chan supervisorapi.DownRequest, 1), phase: statusapi.StateStarting, events: newHub(),
+func newSupervisor(dir string, tools installation.Tools) *Supervisor {
+	in := &installation.Installation{Tools: tools, Dir: dir, Paths: config.Paths{Dir: dir}}
+	s := &Supervisor{in: in, children: child.NewTable(in.Paths, tools.Log), own: &membership.OwnReport{}, wiper: &wiper{in}}
+	s.life = &installation.Lifecycle{
+		Log: tools.Log, Started: time.Now(), Stopping: make(chan supervisorapi.DownRequest,
+			1), Phase: statusapi.StateStarting, Events: installation.NewHub(),
 	}
-	s.access, s.issuer = &cephAccess{installation: in}, &issuer{installation: in}
-	s.processes = &processes{installation: in, children: s.children, life: s.life}
-	s.attachments = &attachments{installation: in, life: s.life}
-	s.csi = &csiConfig{installation: in, life: s.life, access: s.access}
-	s.mounts, s.options = &mounts.Watch{Dir: dir, Log: tools.Log}, &optionWatch{installation: in}
+	s.access, s.issuer = &installation.CephAccess{Installation: in}, &installation.Issuer{Installation: in}
+	s.processes = &services.Processes{In: in, Children: s.children, Life: s.life}
+	s.attachments = &services.Attachments{Installation: in, Life: s.life}
+	s.csi = &services.CSIConfig{Installation: in, Life: s.life, Access: s.access}
+	s.mounts, s.options = &mounts.Watch{Dir: dir, Log: tools.Log}, &optionWatch{Installation: in}
 
-	inspector := &osdInspector{installation: in, children: s.children, processes: s.processes}
+	inspector := &services.OSDInspector{Installation: in, Children: s.children, Processes: s.processes}
 	s.observer = &observer{
-		installation: in, life: s.life, access: s.access, processes: s.processes, inspector: inspector, attachments: s.attachments,
+		in: in, life: s.life, access: s.access, processes: s.processes, inspector: inspector, attachments: s.attachments,
 		tally: volumeTally{volumes: uncounted}, freeSpace: filesystem.FreeSpace,
 	}
-	s.observer.ceph.OwnDisks, s.observer.ceph.Propose = inspector.disksOfOSDs, s.observer.withoutPolicy
+	s.observer.ceph.OwnDisks, s.observer.ceph.Propose = inspector.DisksOfOSDs, s.observer.withoutPolicy
+	s.prober = &prober{access: s.access, life: s.life, observer: s.observer, probing: keylock.New()}
+	s.clients, s.hangDetector = &clientAdmin{Installation: in, access: s.access}, &hangDetector{Installation: in, children: s.children}
 
-	keys := &keyRenewal{installation: in, children: s.children, life: s.life, access: s.access, processes: s.processes}
-	s.s3Host = &gatewayHost{installation: in, access: s.access, life: s.life}
-	s.follower = &rosterFollower{
-		installation: in, life: s.life, processes: s.processes, own: s.own, issuer: s.issuer, csi: s.csi, access: s.access,
-		children: s.children, keys: keys, s3Host: s.s3Host,
+	keys := &services.KeyRenewal{Installation: in, Children: s.children, Life: s.life, Access: s.access, Processes: s.processes}
+	s.s3Host = &services.GatewayHost{Installation: in, Access: s.access, Life: s.life}
+	s.follower = &membership.RosterFollower{
+		Installation: in, Life: s.life, Processes: s.processes, Own: s.own, Issuer: s.issuer, CSI: s.csi, Access: s.access,
+		Children: s.children, Keys: keys, S3Host: s.s3Host,
 	}
 	s.startup = &startup{
-		installation: in, processes: s.processes, life: s.life, children: s.children, keys: keys, access: s.access, csi: s.csi,
+		in: in, processes: s.processes, life: s.life, children: s.children, keys: keys, access: s.access, csi: s.csi,
 		s3Host: s.s3Host, inspector: inspector, issuer: s.issuer, follower: s.follower, mounts: s.mounts, bootedAfter: map[string]int{},
 	}
-	in.member = members.New(members.Config{Dir: dir, Runner: tools.Runner, Log: tools.Log},
-		&ownMachine{installation: in, own: s.own, processes: s.processes, inspector: inspector, follower: s.follower, life: s.life},
-		&ownCluster{installation: in, access: s.access, observer: s.observer})
-	s.network = &members.Encryption{Member: in.member, Host: encryptionHost{in, s.attachments}}
-	s.inviter = &inviter{installation: in, access: s.access}
-	s.rescue = &quorumRescue{installation: in, access: s.access, follower: s.follower, children: s.children}
+	in.Member = members.New(members.Config{Dir: dir, Runner: tools.Runner, Log: tools.Log},
+		&ownMachine{Installation: in, own: s.own, processes: s.processes, inspector: inspector, follower: s.follower, life: s.life},
+		&ownCluster{Installation: in, access: s.access, observer: s.observer})
+	s.network = &members.Encryption{Member: in.Member, Host: encryptionHost{in, s.attachments}}
+	s.inviter = &membership.Inviter{Installation: in, Access: s.access}
+	s.rescue = &membership.QuorumRescue{Installation: in, Access: s.access, Follower: s.follower, Children: s.children}
 	return s
 }
 
 func (s *Supervisor) newLoader() *loader {
 	return &loader{
-		installation: s.installation, attachments: s.attachments, processes: s.processes, life: s.life, access: s.access, issuer: s.issuer,
+		Installation: s.in, attachments: s.attachments, processes: s.processes, life: s.life, access: s.access, issuer: s.issuer,
 		children: s.children,
 	}
 }
 
 // assemble creates the parts that need the loaded state.
 func (s *Supervisor) assemble() {
-	log := s.tools.Log
-	if file := s.client.Load(); file != nil { // several machines may share a client
-		s.probe.Namespace, s.probe.Object = file.Name.ProbeNamespace(), s.state.NodeName
+	log := s.in.Tools.Log
+	if file := s.in.Client.Load(); file != nil { // several machines may share a client
+		s.prober.probe.Namespace, s.prober.probe.Object = file.Name.ProbeNamespace(), s.in.State.NodeName
 	} else {
-		s.probe.Object = s.state.Member
+		s.prober.probe.Object = s.in.State.Member
 	}
-	upkeep := newUpkeep(log, s.isMember())
-	s.observer.upkeep, s.member.Upkeep = upkeep, upkeep
-	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.state.Member, Dir: s.dir, AttachDir: s.attachDir(), Connect: s.access.connect}}
-	s.settings = newSettingsSync(s.installation, s.access, s.life)
+	upkeep := services.NewUpkeep(log, s.in.IsMember())
+	s.observer.upkeep, s.in.Member.Upkeep = upkeep, upkeep
+	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.in.State.Member, Dir: s.in.Dir, AttachDir: s.in.AttachDir(),
+		Connect: s.access.Connect}}
+	s.settings = newSettingsSync(s.in, s.access, s.life)
 	s.notifier, s.protection, s.shares = s.newNotifier(), s.newProtection(), s.newShares()
 	s.mirrors = s.newMirroring()
 	s.startup.awaitShares, s.startup.restoreSettings = s.shares.Await, s.settings.restore
-	s.observer.restartDaemons = s.follower.restartDaemons
+	s.observer.restartDaemons = s.follower.RestartDaemons
 
 	s.s3 = gateway.New(gateway.Config{
-		Ceph: s.config, CADir: s.coordinatorDir(caDir), Children: s.children, Runner: s.tools.Runner, Log: log,
+		Ceph: s.in.Config, CADir: s.in.CoordinatorDir(installation.CADir), Children: s.children, Runner: s.in.Tools.Runner, Log: log,
 	}, s.s3Host, s.s3Host)
-	s.s3Host.s3, s.rotator = s.s3, s.newRotator()
+	s.s3Host.S3, s.rotator = s.s3, s.newRotator()
 
-	config := s.pageConfig()
+	config := s.in.PageConfig()
 	config.Children, config.Events = s.children, s.gap.events()
-	config.IsMember, config.Backups, config.Connect = s.isMember(), s.protection, s.access.connect
+	config.IsMember, config.Backups, config.Connect = s.in.IsMember(), s.protection, s.access.Connect
 	config.SharedVolumes = s.shares.Volumes
-	source := &pageSource{installation: s.installation, life: s.life, notifier: s.notifier, describe: s.describeForPage}
+	source := &pageSource{Installation: s.in, life: s.life, notifier: s.notifier, describe: s.describeForPage}
 	s.ui = webpage.New(config, source, source)
 }
 
 // memberLoops returns the concurrent jobs that only a member has.
 func (s *Supervisor) memberLoops() []func(context.Context) {
-	in := s.installation
-	removals := &removalWatch{installation: in, access: s.access, children: s.children, processes: s.processes}
-	histories := &historyWatch{installation: in, observer: s.observer, access: s.access, follower: s.follower, life: s.life}
-	tuner := &tuningWatch{
-		installation: in, own: s.own, children: s.children, tuning: members.Tuning{Paths: s.paths}, settled: map[config.Ref]bool{},
+	in := s.in
+	removals := &membership.RemovalWatch{Installation: in, Access: s.access, Children: s.children, Processes: s.processes}
+	histories := &historyWatch{Installation: in, observer: s.observer, access: s.access, follower: s.follower, life: s.life}
+	tuner := &membership.TuningWatch{
+		Installation: in, Own: s.own, Children: s.children, Tuning: members.Tuning{Paths: s.in.Paths}, Settled: map[config.Ref]bool{},
 	}
 	return []func(context.Context){
-		s.member.WatchPeers, s.member.Lead, s.follower.followRoster, removals.watchMonitorRemovals, histories.watchHistory, tuner.watchTuning,
-		tuner.watchConnections, s.watchProblems,
+		s.in.Member.WatchPeers, s.in.Member.Lead, s.follower.FollowRoster, removals.WatchMonitorRemovals, histories.watchHistory,
+		tuner.WatchTuning,
+		tuner.WatchConnections, s.watchProblems,
 	}
 }

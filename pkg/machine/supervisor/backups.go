@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/webpage/tasks"
 	"github.com/holdfast-storage/holdfast/pkg/share"
@@ -36,35 +38,35 @@ type protection interface {
 
 func (s *Supervisor) newProtection() *backups.Service {
 	return backups.New(backups.Config{
-		DataDir: s.dir, FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect, IsOwnS3: s.isOwnS3,
+		DataDir: s.in.Dir, FSID: s.in.State.FSID, Machine: s.in.State.NodeName, Connect: s.access.Connect, IsOwnS3: s.isOwnS3,
 		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
 		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
 		PeerOf:        s.peerOf,
-		HasMachine:    s.hasMachine,
-		Ready:         func() bool { return s.state.CSI && s.life.isUp() },
-		Command:       facts{dir: s.dir}.command, Runner: command.Child{}, Now: time.Now, Log: s.tools.Log,
+		HasMachine:    s.in.HasMachine,
+		Ready:         func() bool { return s.in.State.CSI && s.life.IsUp() },
+		Command:       verdict.Facts{Dir: s.in.Dir}.Command, Runner: command.Child{}, Now: time.Now, Log: s.in.Tools.Log,
 	})
 }
 
 // requireFormat returns a function that refuses a format of stored data unless every other machine reads it.
 func (s *Supervisor) requireFormat(newest func(members.Report) int) func(context.Context, int) error {
 	return func(ctx context.Context, format int) error {
-		if !s.isMember() {
+		if !s.in.IsMember() {
 			return nil
 		}
-		return s.member.RequireFormat(ctx, newest, format)
+		return s.in.Member.RequireFormat(ctx, newest, format)
 	}
 }
 
 // isOwnS3 recognises this machine's gateway, and takes any port on another member for that member's gateway.
 func (s *Supervisor) isOwnS3(ctx context.Context, host, port string) bool {
 	addresses, _ := net.DefaultResolver.LookupHost(ctx, host) // restic has already reached the host
-	g := s.enabledGateway()
+	g := s.in.EnabledGateway()
 	return slices.ContainsFunc(addresses, func(address string) bool {
-		if s.isMember() && slices.ContainsFunc(s.member.Others(), func(m roster.Machine) bool { return m.Address == address }) {
+		if s.in.IsMember() && slices.ContainsFunc(s.in.Member.Others(), func(m roster.Machine) bool { return m.Address == address }) {
 			return true
 		}
-		return g != nil && strconv.Itoa(g.Port()) == port && !isAddressLost(address)
+		return g != nil && strconv.Itoa(g.Port()) == port && !installation.IsAddressLost(address)
 	})
 }
 
@@ -73,14 +75,14 @@ const backupPause = 5 * time.Minute
 
 // checkMountsForStop is checkMounts for a running supervisor. A backup does not prevent a stop: it is interrupted, and repeated later.
 func (s *Supervisor) checkMountsForStop(ctx context.Context, request supervisorapi.DownRequest) error {
-	u, err := s.attachments.mountHost().Usage()
+	u, err := s.attachments.MountHost().Usage()
 	if err == nil && u.InUse() && (request.Force || len(u.Chosen) == 0) {
 		s.protection.Interrupt(ctx, backupPause)
 		if err := s.protection.RemoveStaleMounts(ctx); err != nil {
-			s.tools.Log.Warn("could not unmount the volume of an earlier backup", logging.KeyError, err)
+			s.in.Tools.Log.Warn("could not unmount the volume of an earlier backup", logging.KeyError, err)
 		}
 	}
-	return s.attachments.checkMounts(request)
+	return s.attachments.CheckMounts(request)
 }
 
 func setBackupMetrics(v metrics.Values, st *statusapi.Status) {

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/pki/pkitest"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/machine/certstore"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 func writeCertificate(t *testing.T, file string, left time.Duration) {
@@ -22,12 +23,12 @@ func writeCertificate(t *testing.T, file string, left time.Duration) {
 }
 
 func TestTheExpiryOfTheUsersCertificateIsReported(t *testing.T) {
-	s, file := supervisorOf(t.TempDir(), &State{}), filepath.Join(t.TempDir(), "tls.pem")
+	s, file := supervisorOf(t.TempDir(), &installation.State{}), filepath.Join(t.TempDir(), "tls.pem")
 	if checks := s.certificateChecks(time.Now()); checks != nil {
 		t.Fatalf("without a certificate: %v", checks)
 	}
 	writeCertificate(t, file, time.Hour)
-	if err := s.certificates().Use([]certstore.Service{certstore.UI}, certstore.Source{CertFile: file}, time.Now()); err != nil {
+	if err := s.in.Certificates().Use([]certstore.Service{certstore.UI}, certstore.Source{CertFile: file}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	checks := s.certificateChecks(time.Now())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
@@ -12,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/machine/clientfile"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
@@ -22,7 +24,15 @@ const clientRequestTimeout = 2 * time.Minute
 // clientRequest returns the response to a request about one client, or about all clients if the name is empty.
 type clientRequest func(ctx context.Context, c ceph.Cluster, name config.Client) (any, error)
 
-func (s *Supervisor) registerClients(mux *http.ServeMux) {
+// clientAdmin lists, exports and revokes the cluster's clients.
+type clientAdmin struct {
+	*installation.Installation
+	access *installation.CephAccess
+
+	clientsMu sync.Mutex // one request at a time
+}
+
+func (s *clientAdmin) registerClients(mux *http.ServeMux) {
 	mux.Handle("GET "+supervisorapi.PathClients, s.handleClients(func(ctx context.Context, c ceph.Cluster, _ config.Client) (any, error) {
 		return admin.Clients(ctx, c)
 	}))
@@ -35,7 +45,7 @@ func (s *Supervisor) registerClients(mux *http.ServeMux) {
 }
 
 // handleClients runs one change at a time, so that an export cannot recreate a user in the middle of a revocation.
-func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
+func (s *clientAdmin) handleClients(request clientRequest) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx := r.Context()
 		if r.Method != http.MethodGet {
@@ -46,7 +56,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 		ctx, cancel := context.WithTimeout(ctx, clientRequestTimeout)
 		defer cancel()
 		var response any
-		c, err := s.access.connect(ctx)
+		c, err := s.access.Connect(ctx)
 		if err == nil {
 			response, err = request(ctx, c, config.Client(r.PathValue("name")))
 		}
@@ -60,7 +70,7 @@ func (s *Supervisor) handleClients(request clientRequest) http.HandlerFunc {
 	}
 }
 
-func (s *Supervisor) exportClient(ctx context.Context, c ceph.Cluster, name config.Client, keyType string) (any, error) {
+func (s *clientAdmin) exportClient(ctx context.Context, c ceph.Cluster, name config.Client, keyType string) (any, error) {
 	wanted, err := config.ParseKeyType(keyType)
 	if err != nil && keyType != "" {
 		return nil, err
@@ -69,17 +79,17 @@ func (s *Supervisor) exportClient(ctx context.Context, c ceph.Cluster, name conf
 	if err != nil {
 		return nil, err
 	}
-	s.tools.Log.Info("exported a client", logging.KeyName, name)
+	s.Tools.Log.Info("exported a client", logging.KeyName, name)
 	file := clientfile.File{
-		Name: name, FSID: s.state.FSID, Monitors: s.monitorAddresses(), ProvisionerKey: users[0].Key, NodeKey: users[1].Key,
+		Name: name, FSID: s.State.FSID, Monitors: s.MonitorAddresses(), ProvisionerKey: users[0].Key, NodeKey: users[1].Key,
 	}
 	return json.RawMessage(file.Encode()), nil
 }
 
-func (s *Supervisor) revokeClient(ctx context.Context, c ceph.Cluster, name config.Client) (any, error) {
+func (s *clientAdmin) revokeClient(ctx context.Context, c ceph.Cluster, name config.Client) (any, error) {
 	info, err := admin.RevokeClient(ctx, c, name)
 	if err == nil {
-		s.tools.Log.Info("revoked a client", logging.KeyName, name, "machines", info.Machines)
+		s.Tools.Log.Info("revoked a client", logging.KeyName, name, "machines", info.Machines)
 	}
 	return info, err
 }

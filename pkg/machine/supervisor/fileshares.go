@@ -9,12 +9,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
-	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/machine/shares"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareserver"
 )
 
@@ -45,56 +46,44 @@ type fileShares interface {
 	failover.Shares
 }
 
-func (in *installation) sharesCommand() command.Cmd {
-	return shares.Command(in.tools.Executable, in.dir)
-}
-
 func (s *Supervisor) newShares() *shares.Service {
 	config := shares.Config{
-		Dir: s.dir, FSID: s.state.FSID, Machine: cmp.Or(s.state.Member, s.state.NodeName), Server: s.sharesCommand(), Children: s.children,
-		Connect: s.access.connect, Monitors: s.monitorAddresses, Host: s.addressForClients, Log: s.tools.Log,
-		IsUp:          func() bool { return s.state.CSI && s.life.mayServeShares() },
+		Dir: s.in.Dir, FSID: s.in.State.FSID, Machine: cmp.Or(s.in.State.Member,
+			s.in.State.NodeName), Server: s.in.SharesCommand(), Children: s.children,
+		Connect: s.access.Connect, Monitors: s.in.MonitorAddresses, Host: s.in.AddressForClients, Log: s.in.Tools.Log,
+		IsUp:          func() bool { return s.in.State.CSI && s.life.MayServeShares() },
 		IsRestored:    func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
 		RequireFormat: s.requireFormat(func(r members.Report) int { return r.ShareFormat }),
 		CheckComplete: func(ctx context.Context, v csiclient.Volume) error {
 			return s.protection.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 		},
 	}
-	if s.isMember() {
-		config.Members = s.member
+	if s.in.IsMember() {
+		config.Members = s.in.Member
 	}
 	return shares.New(config)
 }
 
 // withShares adds the step that lets the shares start, and waits for them. A share that does not work is only a note, like a mount.
-func (s *startup) withShares(list []step) []step {
-	if !s.state.CSI || !s.state.Formed {
+func (s *startup) withShares(list []installation.Step) []installation.Step {
+	if !s.in.State.CSI || !s.in.State.Formed {
 		return list
 	}
-	return append(list, step{name: "shares", check: neverDone, do: func(ctx context.Context) error {
-		s.life.admitShares()
+	return append(list, installation.Step{Name: "shares", Check: installation.NeverDone, Do: func(ctx context.Context) error {
+		s.life.AdmitShares()
 		for _, problem := range s.awaitShares(ctx) {
-			s.life.notify(problem)
+			s.life.Notify(problem)
 		}
 		return ctx.Err()
 	}})
 }
 
-// addressForClients prefers the network of the default route, because Ceph may use loopback or a network of its own.
-func (in *installation) addressForClients() string {
-	address, _, _ := networkAddress(false)
-	if address == "" && isLoopback(in.state.Address) {
-		return in.state.NodeName
-	}
-	return cmp.Or(address, in.state.Address)
-}
-
 // shareChecks adds the shared volumes that are full to the checks of the shares, unless this machine reports them as its own mounts.
-func (s *Supervisor) shareChecks(f facts) []health.Check {
+func (s *Supervisor) shareChecks(f verdict.Facts) []health.Check {
 	list := s.shares.Checks()
 	for _, v := range s.shares.Volumes() {
-		if !slices.ContainsFunc(f.mounts, func(m mounts.Status) bool { return m.Volume.ID == v.ID && m.Volume.Space != nil }) {
-			list = append(list, f.spaceChecks(v, "of a share")...)
+		if !slices.ContainsFunc(f.Mounts, func(m mounts.Status) bool { return m.Volume.ID == v.ID && m.Volume.Space != nil }) {
+			list = append(list, f.SpaceChecks(v, "of a share")...)
 		}
 	}
 	return list

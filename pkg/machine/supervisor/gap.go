@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
@@ -18,14 +17,6 @@ const (
 	// plannedGap is how long a supervisor that has exited on a signal may be absent without a report, as it is during an upgrade.
 	plannedGap = time.Minute
 )
-
-// checkResumable refuses to resume a cluster that `holdfast down` has stopped.
-func (o Options) checkResumable() error {
-	if o.Resume && !datadir.NeedsSupervisor(o.DataDir) && !datadir.IsStartPending(o.DataDir) {
-		return fault.New(fault.Precondition, "the cluster in %s has been stopped, so its supervisor is not restarted", o.DataDir)
-	}
-	return nil
-}
 
 // gap is a period in which the cluster should have had a supervisor, and had none.
 type gap struct {
@@ -69,23 +60,23 @@ func (g *gap) events() []model.Event {
 // startDuty reports the gap since the previous supervisor, if there was one, and records that this one runs.
 func (s *Supervisor) startDuty() {
 	if s.gap != nil {
-		s.tools.Log.Warn("the cluster had no supervisor", "since", s.gap.from, "cause", s.gap.cause)
+		s.in.Tools.Log.Warn("the cluster had no supervisor", "since", s.gap.from, "cause", s.gap.cause)
 		s.notifier.ReportGap(s.gap.title, s.gap.String())
 	}
-	s.warnOfDuty(datadir.RecordDuty(s.dir, false))
+	s.warnOfDuty(datadir.RecordDuty(s.in.Dir, false))
 }
 
 // renewDuty records signs of life until ctx is done.
 func (s *Supervisor) renewDuty(ctx context.Context) {
 	for wait.For(ctx, dutyInterval) {
-		if datadir.RenewDuty(s.dir) != nil { // the file system may have been full at the start
-			s.warnOfDuty(datadir.RecordDuty(s.dir, false))
+		if datadir.RenewDuty(s.in.Dir) != nil { // the file system may have been full at the start
+			s.warnOfDuty(datadir.RecordDuty(s.in.Dir, false))
 		}
 	}
 }
 
 func (s *Supervisor) warnOfDuty(err error) {
 	if err != nil {
-		s.tools.Log.Warn("cannot record whether the cluster needs a supervisor", logging.KeyError, err)
+		s.in.Tools.Log.Warn("cannot record whether the cluster needs a supervisor", logging.KeyError, err)
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 )
 
 const (
@@ -32,6 +34,14 @@ type hangWatch struct {
 }
 
 type missedPings struct{ pid, count int }
+
+// hangDetector pings the machine's daemons.
+type hangDetector struct {
+	*installation.Installation
+	children *child.Table
+
+	hangs hangWatch
+}
 
 func (h *hangWatch) record(d statusapi.Daemon, timedOut bool) {
 	h.mu.Lock()
@@ -70,15 +80,15 @@ func (h *hangWatch) checks(daemons []statusapi.Daemon) (list []health.Check) {
 }
 
 // watchHangs pings the agent and the coordinators until ctx is done.
-func (s *Supervisor) watchHangs(ctx context.Context) {
+func (s *hangDetector) watchHangs(ctx context.Context) {
 	for wait.For(ctx, pingInterval) {
 		var pings sync.WaitGroup
 		pings.Go(func() {
-			s.ping(ctx, child.Agent, func(ctx context.Context) { _, _ = agentapi.NewClient(s.dir).Status(ctx) })
+			s.ping(ctx, child.Agent, func(ctx context.Context) { _, _ = agentapi.NewClient(s.Dir).Status(ctx) })
 		})
-		for _, c := range s.coordinators() {
+		for _, c := range s.Coordinators() {
 			pings.Go(func() {
-				s.ping(ctx, childCoordinator(c), func(ctx context.Context) { s.pingCoordinator(ctx, s.coordinatorAddress(c)) })
+				s.ping(ctx, services.ChildCoordinator(c), func(ctx context.Context) { s.pingCoordinator(ctx, s.CoordinatorAddress(c)) })
 			})
 		}
 		pings.Wait()
@@ -87,7 +97,7 @@ func (s *Supervisor) watchHangs(ctx context.Context) {
 
 // ping makes a call and records whether it used up most of its timeout. A quick error is not a hang: other checks report a
 // process that has exited.
-func (s *Supervisor) ping(ctx context.Context, name string, call func(context.Context)) {
+func (s *hangDetector) ping(ctx context.Context, name string, call func(context.Context)) {
 	d, _ := s.children.Status(name)
 	if d.Name == "" {
 		return
@@ -99,8 +109,8 @@ func (s *Supervisor) ping(ctx context.Context, name string, call func(context.Co
 	s.hangs.record(d, d.PID != 0 && time.Since(started) > pingTimeout*9/10)
 }
 
-func (s *Supervisor) pingCoordinator(ctx context.Context, address string) {
-	store, err := pki.Open(s.coordinatorDir(adminDir))
+func (s *hangDetector) pingCoordinator(ctx context.Context, address string) {
+	store, err := pki.Open(s.CoordinatorDir(installation.AdminDir))
 	if err != nil {
 		return
 	}

@@ -2,91 +2,23 @@ package supervisor
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/kms/passphrase"
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/storage"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 // keysExist reports whether all keys exist. It checks only the boot keyring, because that file is assembled from all the other keys and is
 // written last.
 func (s *startup) keysExist(context.Context) (bool, error) {
-	_, err := os.Stat(s.paths.BootKeyring())
+	_, err := os.Stat(s.in.Paths.BootKeyring())
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-func (s *startup) createKeys(context.Context) error { return writeKeys(s.config, s.daemons()) }
-
-// writeKeys creates a key for every entity that has no key file, and writes the monitors' first keyring.
-func writeKeys(cfg config.Config, daemons []config.Ref) error {
-	paths := cfg.Paths
-	if err := os.MkdirAll(paths.Keys(), 0o700); err != nil {
-		return fmt.Errorf("create directory for keys: %w", err)
-	}
-	entities := config.Entities(daemons)
-	for i, e := range entities {
-		key, err := readKey(paths, e.Name)
-		if errors.Is(err, fault.NotFound) {
-			if key, err = config.NewKey(rand.Reader, time.Now(), e.KeyType(cfg.Ceph)); err != nil {
-				return err
-			}
-			err = durable.WriteFile(paths.Keyring(e.Name), config.EncodeKeyring(config.Entity{Name: e.Name, Key: key}), 0o600)
-		}
-		if err != nil {
-			return err
-		}
-		entities[i].Key = key
-	}
-	// The monitors share one key, but each looks for it under its own name.
-	for _, m := range cfg.Monitors {
-		if err := durable.WriteFile(paths.Keyring(m.Ref.Name()), config.EncodeKeyring(config.Entity{Name: config.Monitors, Key: entities[0].Key}),
-			0o600); err != nil {
-			return err
-		}
-	}
-	return durable.WriteFile(paths.BootKeyring(), config.EncodeKeyring(entities...), 0o600)
-}
-
-func (in *installation) readKey(entity string) (storage.Secret, error) {
-	return readKey(in.paths, entity)
-}
-
-func readKey(paths config.Paths, entity string) (storage.Secret, error) {
-	data, err := os.ReadFile(paths.Keyring(entity))
-	if errors.Is(err, fs.ErrNotExist) {
-		return storage.Secret{}, fault.New(fault.NotFound, "no key found for %s", entity)
-	}
-	if err != nil {
-		return storage.Secret{}, fmt.Errorf("read key of %s: %w", entity, err)
-	}
-	return config.ParseKeyring(data, entity)
-}
-
-// passphrases returns the passphrases that wrap the keys of encrypted volumes. The first call creates a passphrase. If the passphrase file
-// is lost, the volumes cannot be opened.
-func (cc *csiConfig) passphrases() (passphrase.Pair, error) {
-	stored, err := passphrase.Read(cc.dir)
-	if !errors.Is(err, fault.NotFound) || cc.isMember() { // a member must use the passphrase of the other machines
-		return stored, err
-	}
-	if cc.state.Formed && !cc.isClient() { // volumes may have been encrypted with a lost passphrase
-		if err := markKeysUnverified(cc.dir); err != nil {
-			return stored, err
-		}
-	}
-	if err := durable.WriteFile(passphrase.Path(cc.dir), []byte(rand.Text()), 0o600); err != nil {
-		return stored, fmt.Errorf("create the passphrase of encrypted volumes: %w", err)
-	}
-	return passphrase.Read(cc.dir)
+func (s *startup) createKeys(context.Context) error {
+	return installation.WriteKeys(s.in.Config, s.in.Daemons())
 }

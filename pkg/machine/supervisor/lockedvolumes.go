@@ -3,10 +3,8 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,22 +12,12 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/kms/keyexport"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
-	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
-
-// unverifiedPath returns the path of a file that exists from the moment the keys were restored or recreated until all encrypted volumes
-// are known to open with them. Only then are the volumes tested, because a test is slow and locks the volume's record.
-func unverifiedPath(dir string) string {
-	return filepath.Join(config.Paths{Dir: dir}.Keys(), "unverified")
-}
-
-func markKeysUnverified(dir string) error { return durable.WriteFile(unverifiedPath(dir), nil, 0o600) }
 
 // lockedWatch holds the encrypted volumes and snapshots that the stored keys do not open.
 type lockedWatch struct {
@@ -60,10 +48,10 @@ const (
 // watchLockedVolumes tests the keys after a rescue, until no volume is locked or ctx is done.
 func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
 	for pause := time.Second; wait.For(ctx, pause); {
-		if !s.life.isUp() {
+		if !s.life.IsUp() {
 			continue
 		}
-		if _, err := os.Stat(unverifiedPath(s.dir)); err != nil || !s.state.CSI {
+		if _, err := os.Stat(installation.UnverifiedPath(s.in.Dir)); err != nil || !s.in.State.CSI {
 			s.locked.list.Store(nil)
 			s.locked.err.Store(nil)
 			return
@@ -74,7 +62,7 @@ func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
 			pause = lockedCheckInterval
 		} else if ctx.Err() == nil {
 			pause = min(max(2*pause, lockedCheckInterval), lockedCheckTimeout)
-			s.tools.Log.Warn("could not check whether the keys open all encrypted volumes; will retry", logging.KeyError, err)
+			s.in.Tools.Log.Warn("could not check whether the keys open all encrypted volumes; will retry", logging.KeyError, err)
 		}
 	}
 }
@@ -82,11 +70,11 @@ func (s *Supervisor) watchLockedVolumes(ctx context.Context) {
 func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lockedCheckTimeout)
 	defer cancel()
-	keys, err := storedKeys(s.dir, s.state.FSID)
+	keys, err := installation.StoredKeys(s.in.Dir, s.in.State.FSID)
 	if err != nil {
 		return err
 	}
-	client, err := csiclient.Open(s.dir)
+	client, err := csiclient.Open(s.in.Dir)
 	if err != nil {
 		return err
 	}
@@ -99,7 +87,7 @@ func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, tested := &s.locked, string(keys.fingerprints())+fingerprint(keys.OldPassphrase)
+	w, tested := &s.locked, string(keys.Fingerprints())+installation.Fingerprint(keys.OldPassphrase)
 	if w.keys != "" { // a new volume has the stored keys, unless the user has given it others
 		list = slices.DeleteFunc(list, func(r volumeapi.Record) bool {
 			return !slices.ContainsFunc(w.snapshot(), func(was volumeapi.Record) bool { return was.ID == r.ID })
@@ -118,55 +106,24 @@ func (s *Supervisor) findLockedVolumes(ctx context.Context) error {
 	if len(list) > 0 {
 		return nil
 	}
-	return os.Remove(unverifiedPath(s.dir))
+	return os.Remove(installation.UnverifiedPath(s.in.Dir))
 }
 
 // checkNoneLocked refuses to let the cluster span several machines while keys are missing, because it could then no longer import them.
 func (s *Supervisor) checkNoneLocked() error {
-	if s.state.CSI && s.areKeysUntested() && s.locked.lastError() == nil {
+	if s.in.State.CSI && s.areKeysUntested() && s.locked.lastError() == nil {
 		return fault.New(fault.Busy, "the keys of encrypted volumes are still being tested: repeat the command in a minute")
 	}
-	checks := facts{dir: s.dir, locked: s.locked.snapshot(), lockedErr: s.locked.lastError()}.lockedChecks()
-	if _, err := os.Stat(unverifiedPath(s.dir)); len(checks) == 0 || errors.Is(err, fs.ErrNotExist) {
+	checks := verdict.Facts{Dir: s.in.Dir, Locked: s.locked.snapshot(), LockedErr: s.locked.lastError()}.LockedChecks()
+	if _, err := os.Stat(installation.UnverifiedPath(s.in.Dir)); len(checks) == 0 || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return fault.New(fault.Precondition, "%s, and a cluster of several machines cannot import keys. First %s", checks[0].Message,
 		checks[0].Action)
 }
 
-var errKeysUntested = errors.New("the test is running")
-
 // areKeysUntested reports whether the keys were restored or recreated, and their first test has not finished.
 func (s *Supervisor) areKeysUntested() bool {
-	_, err := os.Stat(unverifiedPath(s.dir))
+	_, err := os.Stat(installation.UnverifiedPath(s.in.Dir))
 	return err == nil && s.locked.list.Load() == nil
-}
-
-// lockedChecks reports the volumes that do not open. A user who keeps a volume's passphrase elsewhere on purpose can dismiss the warning.
-func (f facts) lockedChecks() []health.Check {
-	switch {
-	case len(f.locked) > 0:
-	case f.lockedErr == nil:
-		return nil
-	case errors.Is(f.lockedErr, errKeysUntested):
-		return []health.Check{{
-			Code: string(codes.KeysMissing), Severity: health.Info,
-			Message: "it is not known yet whether the cluster's keys open all encrypted volumes",
-			Action:  "wait for the test to finish; keep all earlier key exports",
-		}}
-	default:
-		return []health.Check{{
-			Code: string(codes.KeysMissing), Severity: health.Info,
-			Message: fmt.Sprintf("it is unknown whether the cluster's keys open all encrypted volumes (%v)", f.lockedErr),
-			Action: "fix that error and wait for the next automatic check; keep all earlier key exports; to skip the check, delete " +
-				unverifiedPath(f.dir),
-		}}
-	}
-	return []health.Check{{
-		Code: string(codes.KeysMissing), Severity: health.Warn, Count: len(f.locked),
-		Message: fmt.Sprintf("the cluster's keys do not open encrypted data (volumes and snapshots: %d, such as %q)",
-			len(f.locked), f.locked[0].Name),
-		Action: fmt.Sprintf("find the key export from before the keys were lost, run `%s`, then `%s`; to dismiss this warning, delete %s",
-			f.command("down"), f.command("rescue", "--keys", "FILE", "--dry-run"), unverifiedPath(f.dir)),
-	}}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
 // problemsInterval is how often a member checks itself for the other members.
@@ -16,19 +17,19 @@ const problemsInterval = 10 * time.Second
 // has the last result.
 func (s *Supervisor) watchProblems(ctx context.Context) {
 	for wait.For(ctx, problemsInterval) {
-		s.own.problems.Store(new(s.findProblems(ctx)))
+		s.own.Problems.Store(new(s.findProblems(ctx)))
 	}
 }
 
 func (s *Supervisor) findProblems(ctx context.Context) members.Problems {
 	seen, _, _ := s.observer.snapshot()
-	if s.roster().Ceph.Encrypted {
+	if s.in.Roster().Ceph.Encrypted {
 		_, _ = s.network.Inspect(ctx) // another check reports a daemon that hangs
 	}
-	f := facts{observed: s.observer.withFreeSpace(seen), dir: s.dir}
+	f := verdict.Facts{Observed: s.observer.withFreeSpace(seen), Dir: s.in.Dir}
 	s.readMachine(ctx, &f)
 	return members.Problems{
-		Causes: f.machineChecks(), Effects: slices.Concat(f.volumeChecks(), f.undelivered),
-		Agent: members.AgentChecks(ctx, s.dir),
+		Causes: f.MachineChecks(), Effects: slices.Concat(f.VolumeChecks(), f.Undelivered),
+		Agent: members.AgentChecks(ctx, s.in.Dir),
 	}
 }

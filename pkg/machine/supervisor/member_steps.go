@@ -18,62 +18,53 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
 // memberSteps returns the startup steps of a member. Those up to the CSI services use only the machine's own disk.
-func (s *startup) memberSteps() []step {
-	list := []step{
-		{name: "other machines", check: neverDone, do: s.greetPeers},
-		{name: "configuration", check: neverDone, do: func(context.Context) error { return s.writeConf() }},
+func (s *startup) memberSteps() []installation.Step {
+	list := []installation.Step{
+		{Name: "other machines", Check: installation.NeverDone, Do: s.greetPeers},
+		{Name: "configuration", Check: installation.NeverDone, Do: func(context.Context) error { return s.in.WriteConf() }},
 	}
-	if s.state.Moving {
-		list = append(list, step{name: "new address", check: neverDone, do: s.finishMove})
+	if s.in.State.Moving {
+		list = append(list, installation.Step{Name: "new address", Check: installation.NeverDone, Do: s.finishMove})
 	}
-	list = append(list, step{name: "daemons", check: neverDone, do: s.startMemberDaemons})
-	if s.state.CSI {
-		list = append(list, step{name: "CSI services", check: neverDone, do: s.processes.startCSI, verify: s.processes.awaitCSI})
+	list = append(list, installation.Step{Name: "daemons", Check: installation.NeverDone, Do: s.startMemberDaemons})
+	if s.in.State.CSI {
+		list = append(list, installation.Step{Name: "CSI services", Check: installation.NeverDone, Do: s.processes.StartCSI,
+			Verify: s.processes.AwaitCSI})
 	}
 	list = append(list,
-		step{name: "monitors", check: neverDone, do: s.awaitQuorum},
-		step{name: "changed keys", check: neverDone, do: throughElections(s.keys.fetchKeys)},
-		step{name: "membership", check: s.isAnnounced, do: s.announce, independent: s.state.Formed})
-	if !s.state.Formed && s.state.hasReturnedOSDs() {
-		list = append(list, step{name: "former OSDs", check: neverDone, do: throughElections(s.restoreOSDDirectories)})
+		installation.Step{Name: "monitors", Check: installation.NeverDone, Do: s.awaitQuorum},
+		installation.Step{Name: "changed keys", Check: installation.NeverDone, Do: services.ThroughElections(s.keys.FetchKeys)},
+		installation.Step{Name: "membership", Check: s.isAnnounced, Do: s.announce, Independent: s.in.State.Formed})
+	if !s.in.State.Formed && s.in.State.HasReturnedOSDs() {
+		list = append(list, installation.Step{Name: "former OSDs", Check: installation.NeverDone,
+			Do: services.ThroughElections(s.restoreOSDDirectories)})
 	}
-	if !s.state.Formed {
-		list = append(list, step{
-			name: "OSD stores", check: neverDone, do: afterLostQuorum(s.createMemberOSDs, s.access.reachMonitors, s.awaitQuorum),
+	if !s.in.State.Formed {
+		list = append(list, installation.Step{
+			Name: "OSD stores", Check: installation.NeverDone, Do: afterLostQuorum(s.createMemberOSDs, s.access.ReachMonitors, s.awaitQuorum),
 		})
 	}
 	list = append(list,
-		step{name: "OSDs", check: neverDone, do: throughElections(s.awaitMemberOSDs)},
-		step{name: "users", check: neverDone, do: throughElections(s.ensureMemberUsers), independent: s.state.Formed})
-	if s.state.CSI {
-		list = append(list, step{name: "mounts", check: neverDone, do: s.mountVolumes})
+		installation.Step{Name: "OSDs", Check: installation.NeverDone, Do: services.ThroughElections(s.awaitMemberOSDs)},
+		installation.Step{Name: "users", Check: installation.NeverDone, Do: services.ThroughElections(s.ensureMemberUsers),
+			Independent: s.in.State.Formed})
+	if s.in.State.CSI {
+		list = append(list, installation.Step{Name: "mounts", Check: installation.NeverDone, Do: s.mountVolumes})
 	}
-	if s.lastGateway() != nil {
-		list = append(list, step{name: "gateway for S3", check: neverDone, do: s.s3Host.bringUpGateway})
+	if s.in.LastGateway() != nil {
+		list = append(list, installation.Step{Name: "gateway for S3", Check: installation.NeverDone, Do: s.s3Host.BringUpGateway})
 	}
 	isHealthy := func(ctx context.Context) (bool, error) {
 		healthy, err := s.healthy(ctx)
 		return healthy && err == nil, nil // awaitMemberHealth waits for monitors that are electing
 	}
-	return s.withShares(append(list, step{name: "health", check: isHealthy, do: s.awaitMemberHealth}))
-}
-
-// throughElections repeats a step whose command has timed out. The monitors elect again when one of them returns, which may be after this
-// machine has seen their quorum.
-func throughElections(do func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		for deadline := time.Now().Add(monTimeout); ; {
-			err := do(ctx)
-			if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, fault.Unavailable) || time.Now().After(deadline) ||
-				!wait.For(ctx, time.Second) {
-				return err
-			}
-		}
-	}
+	return s.withShares(append(list, installation.Step{Name: "health", Check: isHealthy, Do: s.awaitMemberHealth}))
 }
 
 const (
@@ -102,52 +93,37 @@ func afterLostQuorum(do, reach, await func(context.Context) error) func(context.
 // greetPeers asks the other machines for a newer roster before any daemon starts. After a rescue elsewhere, this machine's monitor could
 // otherwise form a second quorum.
 func (s *startup) greetPeers(ctx context.Context) error {
-	_ = s.member.AskPeers(ctx, false) // a machine starts without the others
-	if s.wasRemoved() {
-		return members.RemovedError(s.dir)
+	_ = s.in.Member.AskPeers(ctx, false) // a machine starts without the others
+	if s.in.WasRemoved() {
+		return members.RemovedError(s.in.Dir)
 	}
-	return errors.Join(members.CheckNotACopy(ctx, s.roster(), s.state.Member, s.state.Address),
-		checkReleaseGap(s.config.Ceph, s.requiredRelease(), s.dir)) // the cluster may have been upgraded while this machine was off
+	return errors.Join(members.CheckNotACopy(ctx, s.in.Roster(), s.in.State.Member, s.in.State.Address),
+		// the cluster may have been upgraded while this machine was off
+		installation.CheckReleaseGap(s.in.Config.Ceph, s.in.RequiredRelease(), s.in.Dir))
 }
 
 // startMemberDaemons reports a daemon that cannot start, and leaves the retries to followRoster.
 func (s *startup) startMemberDaemons(ctx context.Context) error {
-	if err := s.follower.converge(ctx, true); err != nil && ctx.Err() == nil {
-		s.life.notify(err.Error())
+	if err := s.follower.Converge(ctx, true); err != nil && ctx.Err() == nil {
+		s.life.Notify(err.Error())
 	}
-	if s.self().Paused() {
-		s.life.notify(fmt.Sprintf("this machine is in maintenance, so its Ceph daemons stay stopped until `%s`",
-			datadir.Command(s.dir, "nodes", "maintenance", s.state.Member, "--end")))
+	if s.in.Self().Paused() {
+		s.life.Notify(fmt.Sprintf("this machine is in maintenance, so its Ceph daemons stay stopped until `%s`",
+			datadir.Command(s.in.Dir, "nodes", "maintenance", s.in.State.Member, "--end")))
 	}
 	return nil
 }
 
-// missingForQuorum returns the silent machines if no quorum is possible without them.
-func (in *installation) missingForQuorum(ctx context.Context) (missing []string) {
-	r, silent, available := in.roster(), in.member.SilentMachines(ctx), len(in.roster().MonitorsOn(in.self()))
-	for _, m := range in.member.Others() {
-		if n := len(r.MonitorsOn(m)); !slices.Contains(silent, m.Name) {
-			available += n
-		} else if n > 0 {
-			missing = append(missing, m.Name)
-		}
-	}
-	if available > len(r.Ceph.Endpoints())/2 {
-		return nil
-	}
-	return missing
-}
-
 // movedOutOfQuorum reports whether the monitors need the one that this machine had at its former address.
 func (s *startup) movedOutOfQuorum() bool {
-	r, me := s.roster(), s.self()
+	r, me := s.in.Roster(), s.in.Self()
 	lost := func(m daemon.Monitor) bool { return m.Node == me.Name && m.Address != me.Address }
-	return len(r.Ceph.Monitors) == 2 && !s.hasAllMonitors() && slices.ContainsFunc(r.Ceph.Monitors, lost)
+	return len(r.Ceph.Monitors) == 2 && !s.in.HasAllMonitors() && slices.ContainsFunc(r.Ceph.Monitors, lost)
 }
 
 func (s *startup) otherMonitorMachine() string {
-	for _, m := range s.roster().Ceph.Monitors {
-		if m.Node != s.state.Member {
+	for _, m := range s.in.Roster().Ceph.Monitors {
+		if m.Node != s.in.State.Member {
 			return m.Node
 		}
 	}
@@ -158,35 +134,36 @@ func (s *startup) otherMonitorMachine() string {
 // background without a time limit.
 func (s *startup) awaitQuorum(ctx context.Context) error {
 	if s.movedOutOfQuorum() {
-		s.life.notify(fmt.Sprintf("the monitors have no quorum without the one at this machine's former address: run `holdfast rescue` on "+
+		s.life.Notify(fmt.Sprintf("the monitors have no quorum without the one at this machine's former address: run `holdfast rescue` on "+
 			"%s. Startup then finishes automatically", s.otherMonitorMachine()))
-		s.life.publish(supervisorapi.Event{State: supervisorapi.EventReady})
+		s.life.Publish(supervisorapi.Event{State: supervisorapi.EventReady})
 		for s.movedOutOfQuorum() && wait.For(ctx, members.PeerInterval) {
-			s.tools.Log.Debug("waiting for a rescue")
+			s.in.Tools.Log.Debug("waiting for a rescue")
 		}
 	}
-	for deadline, told := time.Now().Add(monTimeout), false; ; {
-		err := s.access.reachMonitors(ctx)
+	for deadline, told := time.Now().Add(installation.MonTimeout), false; ; {
+		err := s.access.ReachMonitors(ctx)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if missing := s.missingForQuorum(ctx); len(missing) > 0 && s.state.Formed {
-			deadline = time.Now().Add(monTimeout)
+		if missing := s.in.MissingForQuorum(ctx); len(missing) > 0 && s.in.State.Formed {
+			deadline = time.Now().Add(installation.MonTimeout)
 			if !told {
-				s.life.notify(s.whyNoQuorum(ctx, missing))
-				s.life.publish(supervisorapi.Event{State: supervisorapi.EventReady})
+				s.life.Notify(s.whyNoQuorum(ctx, missing))
+				s.life.Publish(supervisorapi.Event{State: supervisorapi.EventReady})
 			}
 			told = true
 		}
 		if time.Now().After(deadline) {
-			return fault.New(fault.Unavailable, "the monitors have no quorum after %s; see %s on the machines: %w", monTimeout, s.paths.Log(), err)
+			return fault.New(fault.Unavailable, "the monitors have no quorum after %s; see %s on the machines: %w", installation.MonTimeout,
+				s.in.Paths.Log(), err)
 		}
 		wait.For(ctx, 5*wait.Interval)
 	}
 }
 
 func (s *startup) whyNoQuorum(ctx context.Context, missing []string) string {
-	if err := s.member.CheckNoneRefuses(ctx); err != nil {
+	if err := s.in.Member.CheckNoneRefuses(ctx); err != nil {
 		return err.Error()
 	}
 	return fmt.Sprintf("this machine has started, but the cluster cannot work until more machines are up (no response from %s). "+
@@ -194,18 +171,18 @@ func (s *startup) whyNoQuorum(ctx context.Context, missing []string) string {
 }
 
 func (s *startup) isAnnounced(context.Context) (bool, error) {
-	listed := s.roster().Machine(s.state.Member)
-	return listed != nil && listed.Stage != roster.Joining && listed.Address == s.state.Address, nil
+	listed := s.in.Roster().Machine(s.in.State.Member)
+	return listed != nil && listed.Stage != roster.Joining && listed.Address == s.in.State.Address, nil
 }
 
 // announce records that this machine has started, and its address.
 func (s *startup) announce(ctx context.Context) error {
-	action := fmt.Sprintf("machine %s is at %s", s.state.Member, s.state.Address)
-	return s.member.ChangeMachine(ctx, s.state.Member, action, func(_ *roster.Roster, m *roster.Machine) error {
-		if !m.HasKey(s.member.Cert.KeyHash()) {
-			return errors.Join(s.recordRemoval(), members.RemovedError(s.dir)) // a later join has taken the name
+	action := fmt.Sprintf("machine %s is at %s", s.in.State.Member, s.in.State.Address)
+	return s.in.Member.ChangeMachine(ctx, s.in.State.Member, action, func(_ *roster.Roster, m *roster.Machine) error {
+		if !m.HasKey(s.in.Member.Cert.KeyHash()) {
+			return errors.Join(s.in.RecordRemoval(), members.RemovedError(s.in.Dir)) // a later join has taken the name
 		}
-		m.Address = s.state.Address
+		m.Address = s.in.State.Address
 		if m.Stage == roster.Joining {
 			m.Stage = ""
 		}
@@ -215,28 +192,25 @@ func (s *startup) announce(ctx context.Context) error {
 
 // createMemberOSDs creates the OSDs of `holdfast join`. The monitors choose their IDs.
 func (s *startup) createMemberOSDs(ctx context.Context) error {
-	c, err := s.access.connect(ctx)
+	c, err := s.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	for i := range s.state.OSDs {
-		if s.state.OSDs[i].Returned {
+	for i := range s.in.State.OSDs {
+		if s.in.State.OSDs[i].Returned {
 			continue
 		}
-		id, err := admin.EnsureOSD(ctx, c, s.state.OSDs[i].UUID)
+		id, err := admin.EnsureOSD(ctx, c, s.in.State.OSDs[i].UUID)
 		if err != nil {
 			return err
 		}
-		s.mu.Lock()
-		s.state.OSDs[i].ID = id
-		err = s.state.save(s.dir)
-		s.mu.Unlock()
-		if err := errors.Join(err, s.access.ensureDaemonKey(ctx, config.OSDRef(id))); err != nil {
+		err = s.in.Update(func(state *installation.State) error { state.OSDs[i].ID = id; return nil })
+		if err := errors.Join(err, s.access.EnsureDaemonKey(ctx, config.OSDRef(id))); err != nil {
 			return err
 		}
 	}
-	return s.follower.withDaemons(ctx, func() error { // a joining monitor uses the same file for its map
-		if _, err := s.tools.Runner.Run(ctx, s.clusterConfig().MonMapCommand()); err != nil {
+	return s.follower.WithDaemons(ctx, func() error { // a joining monitor uses the same file for its map
+		if _, err := s.in.Tools.Runner.Run(ctx, s.in.ClusterConfig().MonMapCommand()); err != nil {
 			return fmt.Errorf("write the monitor map: %w", err)
 		}
 		return s.makeOSDs(ctx)
@@ -244,34 +218,35 @@ func (s *startup) createMemberOSDs(ctx context.Context) error {
 }
 
 func (s *startup) awaitMemberOSDs(ctx context.Context) error {
-	if s.self().Paused() {
+	if s.in.Self().Paused() {
 		return nil
 	}
-	now, err := s.access.osdDump(ctx)
+	now, err := s.access.OSDDump(ctx)
 	if err != nil {
 		return err
 	}
-	c, err := s.access.connect(ctx)
+	c, err := s.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.processes.takeBack(now), admin.AdmitRelease(ctx, c, s.config.Ceph.Major)); err != nil {
+	if err := errors.Join(s.processes.TakeBack(now), admin.AdmitRelease(ctx, c, s.in.Config.Ceph.Major)); err != nil {
 		return err
 	}
-	if err := s.follower.withDaemons(ctx, func() error { return nil }); err != nil { // starts the OSDs that were taken back
-		s.tools.Log.Warn("not all daemons have started", logging.KeyError, err)
+	if err := s.follower.WithDaemons(ctx, func() error { return nil }); err != nil { // starts the OSDs that were taken back
+		s.in.Tools.Log.Warn("not all daemons have started", logging.KeyError, err)
 	}
-	if err := s.awaitOSDs(ctx); err != nil || s.state.Formed {
+	if err := s.awaitOSDs(ctx); err != nil || s.in.State.Formed {
 		return err
 	}
 	var ids []int
-	for _, o := range s.ownOSDs() {
+	for _, o := range s.in.OwnOSDs() {
 		if !o.Returned {
 			ids = append(ids, o.ID)
 		}
 	}
 	// `holdfast pool raise` may follow at once.
-	return wait.Within(ctx, osdsTimeout, "the new OSDs have no size yet", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	return wait.Within(ctx, installation.OSDsTimeout, "the new OSDs have no size yet", s.in.Paths.Log(), func(ctx context.Context) (bool,
+		error) {
 		return admin.OfferNewOSDs(ctx, c, ids)
 	})
 }
@@ -279,19 +254,19 @@ func (s *startup) awaitMemberOSDs(ctx context.Context) error {
 // ensureMemberUsers updates the key files that this machine's services read. It leaves the caps to the leader, because machines with
 // different versions of Holdfast would change them back and forth.
 func (s *startup) ensureMemberUsers(ctx context.Context) error {
-	if _, err := os.Stat(s.coordinatorKey()); err != nil {
-		if err := s.access.ensureCoordinatorKey(ctx); err != nil {
+	if _, err := os.Stat(s.in.CoordinatorKey()); err != nil {
+		if err := s.access.EnsureCoordinatorKey(ctx); err != nil {
 			return err
 		}
 	}
-	return s.csi.writeCSIFiles(ctx)
+	return s.csi.WriteCSIFiles(ctx)
 }
 
 // awaitMemberHealth waits a moment for the data to be available. It does not wait for health, which may depend on other machines.
 func (s *startup) awaitMemberHealth(ctx context.Context) error {
-	_ = wait.Within(ctx, healthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // the status reports the result
-		r, err := s.access.cephReport(ctx)
-		return err == nil && (r.serving() && s.hasLiveMDS(ctx) || len(s.member.SilentMachines(ctx)) > 0), err
+	_ = wait.Within(ctx, installation.HealthTimeout/2, "", "", func(ctx context.Context) (bool, error) { // the status reports the result
+		r, err := s.access.CephReport(ctx)
+		return err == nil && (r.Serving() && s.hasLiveMDS(ctx) || len(s.in.Member.SilentMachines(ctx)) > 0), err
 	})
 	return ctx.Err()
 }
@@ -299,9 +274,9 @@ func (s *startup) awaitMemberHealth(ctx context.Context) error {
 // hasLiveMDS queries this machine's own MDS, because after a power cut the map shows its predecessor as active.
 func (s *startup) hasLiveMDS(ctx context.Context) bool {
 	fs, err := s.mdsMap(ctx)
-	own := s.self().MetadataServer()
+	own := s.in.Self().MetadataServer()
 	for key, server := range fs.MDSMap.Info {
-		if server.Name == own.ID && !daemon.IsMDSActive(ctx, s.paths, own) {
+		if server.Name == own.ID && !daemon.IsMDSActive(ctx, s.in.Paths, own) {
 			delete(fs.MDSMap.Info, key)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 func TestMkfsIsRepeatedOnlyAfterALostQuorum(t *testing.T) {
@@ -36,31 +37,11 @@ func TestMkfsIsRepeatedOnlyAfterALostQuorum(t *testing.T) {
 	}
 }
 
-func TestAStartupStepIsRepeatedOnlyWhileTheMonitorsDoNotRespond(t *testing.T) {
-	denied := fault.New(fault.Denied, "wrong key")
-	for name, c := range map[string]struct {
-		first, want error
-	}{
-		"a timeout":     {context.DeadlineExceeded, nil},
-		"no quorum":     {fault.New(fault.Unavailable, "no quorum"), nil},
-		"another error": {denied, denied},
-	} {
-		results := []error{c.first, nil}
-		got := throughElections(func(context.Context) (err error) {
-			err, results = results[0], results[1:]
-			return err
-		})(t.Context())
-		if !errors.Is(got, c.want) {
-			t.Errorf("%s: got %v", name, got)
-		}
-	}
-}
-
 func TestAMemberWithoutAMonitorRefusesAnotherRelease(t *testing.T) {
 	dir := t.TempDir()
-	s := supervisorOf(dir, &State{})
-	s.config.Ceph = config.Version{Major: 16, Minor: 2, Patch: 15}
-	s.member.Use(&roster.Roster{Release: 18})
+	s := supervisorOf(dir, &installation.State{})
+	s.in.Config.Ceph = config.Version{Major: 16, Minor: 2, Patch: 15}
+	s.in.Member.Use(&roster.Roster{Release: 18})
 	if err := s.newLoader().checkUpgrade(); err != nil {
 		t.Errorf("without OSDs: %v", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"path/filepath"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
@@ -18,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 )
 
 var (
@@ -59,8 +60,8 @@ func setHostMetrics(v metrics.Values, st *statusapi.Status) {
 
 // reportProbes adds the results of the supervisor's own tests.
 func (s *Supervisor) reportProbes(v metrics.Values) {
-	v.Set(writeProbeSuccess, metrics.Truth(s.probeResult() == health.ProbeWritten))
-	for _, m := range s.mounts.Current(s.life.isUp()) {
+	v.Set(writeProbeSuccess, metrics.Truth(s.prober.probeResult() == health.ProbeWritten))
+	for _, m := range s.mounts.Current(s.life.IsUp()) {
 		if m.Volume.ID != "" && (len(m.Targets) > 0 || m.State != csiclient.MountWorks) {
 			v.Set(volumeMounted, metrics.Truth(m.State == csiclient.MountWorks), cmp.Or(m.Volume.Name, m.Volume.ID), driverLabel[m.Volume.Driver])
 		}
@@ -68,14 +69,6 @@ func (s *Supervisor) reportProbes(v metrics.Values) {
 }
 
 var driverLabel = map[storage.Driver]string{storage.RBD: "rbd", storage.CephFS: "cephfs"}
-
-// metricsSocket returns the socket on which a child serves its metrics.
-func (in *installation) metricsSocket(name string) string {
-	return filepath.Join(in.paths.Run(), name+"-metrics.sock")
-}
-
-// metricsOf returns a child's metrics socket in the form that the child's flag expects.
-func (in *installation) metricsOf(name string) string { return "unix://" + in.metricsSocket(name) }
 
 // coordinatorScrapeTimeout is the timeout for a coordinator's metrics: the leader may wait for Ceph. Prometheus waits ten seconds by
 // default.
@@ -92,7 +85,7 @@ func (s *Supervisor) sources() []metrics.Source {
 		s.reportProbes(v)
 	})}}
 	add := func(name string, within time.Duration, labels map[string]string) {
-		fetch := metrics.Fetch(jsonrpc.NewUnixClient(s.metricsSocket(name)), "http://"+name+"/metrics")
+		fetch := metrics.Fetch(jsonrpc.NewUnixClient(s.in.MetricsSocket(name)), "http://"+name+"/metrics")
 		read := func(ctx context.Context) (metrics.Families, error) {
 			ctx, cancel := context.WithTimeout(ctx, within)
 			defer cancel()
@@ -103,14 +96,14 @@ func (s *Supervisor) sources() []metrics.Source {
 		}
 		list = append(list, metrics.Source{Labels: labels, Read: read})
 	}
-	if s.state.CSI {
-		add(child.CSI, statusPollTimeout, map[string]string{"role": "csi"})
+	if s.in.State.CSI {
+		add(child.CSI, installation.StatusPollTimeout, map[string]string{"role": "csi"})
 	}
-	if s.processes.runsAgent() {
-		add(child.Agent, statusPollTimeout, map[string]string{"role": "agent"})
+	if s.processes.RunsAgent() {
+		add(child.Agent, installation.StatusPollTimeout, map[string]string{"role": "agent"})
 	}
-	for _, c := range s.coordinators() {
-		add(childCoordinator(c), coordinatorScrapeTimeout, map[string]string{"role": "coordinator", "member": c.Name})
+	for _, c := range s.in.Coordinators() {
+		add(services.ChildCoordinator(c), coordinatorScrapeTimeout, map[string]string{"role": "coordinator", "member": c.Name})
 	}
 	return list
 }
@@ -129,7 +122,7 @@ func withCSIUp(read func(context.Context) (metrics.Families, error)) func(contex
 func (s *Supervisor) handleMetrics(w http.ResponseWriter, r *http.Request) {
 	page, err := metrics.Join(r.Context(), s.sources())
 	if err != nil { // the metrics report this error too
-		s.tools.Log.Debug("metrics are incomplete", logging.KeyError, err)
+		s.in.Tools.Log.Debug("metrics are incomplete", logging.KeyError, err)
 	}
 	w.Header().Set("Content-Type", metrics.ContentType())
 	_ = page.Write(w) // fails only if the client disconnects

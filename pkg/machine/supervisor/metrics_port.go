@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/listen"
 	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 // metricsPort is the listener at the address of --listen.
@@ -23,26 +24,20 @@ type metricsPort struct {
 	serve    func(net.Listener)
 }
 
-func (in *installation) metricsAddress() string {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return in.state.Listen
-}
-
 // moveMetrics applies --listen to a running supervisor. After an error, it listens at the old address.
 func (s *Supervisor) moveMetrics(ctx context.Context, address string) (none jsonrpc.None, err error) {
 	port := &s.metricsPort
 	port.mu.Lock()
 	defer port.mu.Unlock()
-	old := s.metricsAddress()
-	next := State{}
+	old := s.in.MetricsAddress()
+	next := installation.State{}
 	next.Listen = old
-	if err := next.changeListen(address); err != nil || next.Listen == old {
+	if err := next.ChangeListen(address); err != nil || next.Listen == old {
 		return none, err
 	}
 	open := func(address string) error {
 		_ = port.listener.Close() // the two addresses may overlap
-		l, err := metrics.Listen(context.WithoutCancel(ctx), address, s.issuer.machineIdentity)
+		l, err := metrics.Listen(context.WithoutCancel(ctx), address, s.issuer.MachineIdentity)
 		if err != nil {
 			return listenError(address, err)
 		}
@@ -51,24 +46,12 @@ func (s *Supervisor) moveMetrics(ctx context.Context, address string) (none json
 		return nil
 	}
 	if err = open(next.Listen); err == nil {
-		err = s.storeMetricsAddress(next.Listen)
+		err = s.in.StoreMetricsAddress(next.Listen)
 	}
 	if err != nil {
 		return none, errors.Join(err, open(old))
 	}
 	return none, nil
-}
-
-func (in *installation) storeMetricsAddress(address string) error {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	old := in.state.Listen
-	in.state.Listen = address
-	err := in.state.save(in.dir)
-	if err != nil {
-		in.state.Listen = old
-	}
-	return err
 }
 
 // listenError explains why the --listen address is unavailable.

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
 // mirroring has the methods of mirror.Service that the supervisor calls.
@@ -27,9 +28,9 @@ type mirroring interface {
 
 func (s *Supervisor) newMirroring() *mirror.Service {
 	requireFormat := s.requireFormat(func(r members.Report) int { return r.BackupFormat })
-	return mirror.New(mirror.OnMachine(s.dir, mirror.Config{
-		FSID: s.state.FSID, Machine: s.state.NodeName, Connect: s.access.connect,
-		Ready:          func() bool { return s.state.CSI && s.life.isUp() },
+	return mirror.New(mirror.OnMachine(s.in.Dir, mirror.Config{
+		FSID: s.in.State.FSID, Machine: s.in.State.NodeName, Connect: s.access.Connect,
+		Ready:          func() bool { return s.in.State.CSI && s.life.IsUp() },
 		RequireSupport: func(ctx context.Context) error { return requireFormat(ctx, backups.NewestFormat) },
 		Schedule: func(driver storage.Driver, volume string) (rule retention.Rule) {
 			rows, _ := s.protection.Status()
@@ -41,9 +42,9 @@ func (s *Supervisor) newMirroring() *mirror.Service {
 			return rule
 		},
 		Site: failover.Site{
-			Dir: s.dir, Machine: s.state.NodeName, Schedules: s.protection, Shares: s.shares, Command: facts{dir: s.dir}.command,
+			Dir: s.in.Dir, Machine: s.in.State.NodeName, Schedules: s.protection, Shares: s.shares, Command: verdict.Facts{Dir: s.in.Dir}.Command,
 		},
-		Command: facts{dir: s.dir}.command, Now: time.Now, Log: s.tools.Log,
+		Command: verdict.Facts{Dir: s.in.Dir}.Command, Now: time.Now, Log: s.in.Tools.Log,
 	}))
 }
 

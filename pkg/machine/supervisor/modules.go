@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 const (
@@ -26,17 +27,17 @@ type moduleWatch struct {
 func (ob *observer) followModules(ctx context.Context) error {
 	last, _, failed := ob.snapshot()
 	manager := last.Status.MgrMap
-	if failed != nil || !manager.Available || !ob.life.isUp() || time.Since(ob.modules.restarted) < moduleLoadTime ||
+	if failed != nil || !manager.Available || !ob.life.IsUp() || time.Since(ob.modules.restarted) < moduleLoadTime ||
 		slices.Equal(manager.Modules, ob.modules.enabled) && ob.modules.restarts == 0 {
 		return nil //nolint:nilerr // the status reports a failed poll
 	}
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, installation.ObserveTimeout)
 	defer cancel()
-	c, err := ob.access.connect(ctx)
+	c, err := ob.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	if err := admin.SkipUnusedModules(ctx, c, ob.manager().ID); err != nil {
+	if err := admin.SkipUnusedModules(ctx, c, ob.in.Manager().ID); err != nil {
 		return err
 	}
 	if err := ob.restartForModules(ctx, c); err != nil {
@@ -54,13 +55,13 @@ func (ob *observer) restartForModules(ctx context.Context, c commands.Conn) erro
 		return err
 	}
 	missing := admin.SkippedModules(now, admin.ModulesDir)
-	if len(missing) > 0 && slices.Contains(ob.daemons(), ob.manager()) && ob.modules.restarts < maxModuleRestarts {
-		ob.tools.Log.Info("restarting the manager to load enabled modules", "modules", missing)
+	if len(missing) > 0 && slices.Contains(ob.in.Daemons(), ob.in.Manager()) && ob.modules.restarts < maxModuleRestarts {
+		ob.in.Tools.Log.Info("restarting the manager to load enabled modules", "modules", missing)
 		ob.modules.restarted, ob.modules.restarts = time.Now(), ob.modules.restarts+1
-		return commands.FailMgr(ctx, c, ob.manager().ID)
+		return commands.FailMgr(ctx, c, ob.in.Manager().ID)
 	}
 	if len(missing) > 0 {
-		ob.tools.Log.Warn("the manager does not load some enabled modules: check its log", "modules", missing)
+		ob.in.Tools.Log.Warn("the manager does not load some enabled modules: check its log", "modules", missing)
 	}
 	ob.modules.restarts = 0
 	return nil

@@ -5,18 +5,20 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
 // plainNetworkChecks reports a cluster that listens on the network without encryption. It is only a note, because the user may have
 // chosen that.
-func (in *installation) plainNetworkChecks() []health.Check {
-	if in.isClient() || isLoopback(in.state.Address) || in.clusterConfig().Encrypted {
+func plainNetworkChecks(in *installation.Installation) []health.Check {
+	if in.IsClient() || installation.IsLoopback(in.State.Address) || in.ClusterConfig().Encrypted {
 		return nil
 	}
-	f := facts{dir: in.dir}
-	action := fmt.Sprintf("run `%s`", f.command("network", "encrypt"))
-	if !in.isMember() {
-		action = fmt.Sprintf("run `%s`, then `%s`", f.command("invite", "--ttl", "1s"), f.command("network", "encrypt", "--allow-pause"))
+	f := verdict.Facts{Dir: in.Dir}
+	action := fmt.Sprintf("run `%s`", f.Command("network", "encrypt"))
+	if !in.IsMember() {
+		action = fmt.Sprintf("run `%s`, then `%s`", f.Command("invite", "--ttl", "1s"), f.Command("network", "encrypt", "--allow-pause"))
 	}
 	return []health.Check{{
 		Code: string(codes.NetworkUnencrypted), Severity: health.Info, Action: action,

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
@@ -11,18 +10,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
-// quietStart is the maximum time for which notifications are suppressed while the cluster is starting without errors.
-const quietStart = 5 * time.Minute
-
 func (s *Supervisor) newNotifier() *notify.Notifier {
-	return notify.New(notify.Config{Site: s.settings.targets.Site, Store: s.settings.targets, Log: s.tools.Log, Observe: s.notifySources})
+	return notify.New(notify.Config{Site: s.settings.targets.Site, Store: s.settings.targets, Log: s.in.Tools.Log, Observe: s.notifySources})
 }
 
 // notifySources reads the checks and plans of the supervisor, the agents and the coordinators, except during an ordinary start or stop.
 func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
-	if s.life.isInTransition() {
+	if s.life.IsInTransition() {
 		return nil
 	}
 	status := s.polledStatus(ctx)
@@ -33,13 +30,13 @@ func (s *Supervisor) notifySources(ctx context.Context) []notify.Source {
 		Checks: slices.DeleteFunc(status.Checks, func(c health.Check) bool { return c.Code == string(codes.CoordinatorDown) }),
 	}}
 	var coordinated []notify.Source
-	if store, err := pki.Open(s.coordinatorDir(adminDir)); err == nil {
-		client := coordinatorapi.New(store, s.coordinatorAddresses())
+	if store, err := pki.Open(s.in.CoordinatorDir(installation.AdminDir)); err == nil {
+		client := coordinatorapi.New(store, s.in.CoordinatorAddresses())
 		defer client.Close()
 		// The status already reports a machine or an agent that does not respond.
 		coordinated = slices.DeleteFunc(notify.ReadCoordinators(ctx, client, nil), func(one notify.Source) bool { return one.SilentNode != "" })
 	}
-	return notify.Merge(own, notify.ReadAgent(ctx, s.dir), coordinated) // the local agent also responds while the coordinators are down
+	return notify.Merge(own, notify.ReadAgent(ctx, s.in.Dir), coordinated) // the local agent also responds while the coordinators are down
 }
 
 // notifyChecks returns the checks of failing targets.

@@ -24,22 +24,22 @@ import (
 func newQuietScene(t *testing.T) *scene {
 	c, later := newScene(t), time.Now().Add(time.Hour)
 	c.seen.At = later
-	c.s.observer.last, c.s.state.CSI = c.seen, false
-	c.s.probe.Started(time.Now())
-	c.s.probe.Wrote(later)
+	c.s.observer.last, c.s.in.State.CSI = c.seen, false
+	c.s.prober.probe.Started(time.Now())
+	c.s.prober.probe.Wrote(later)
 	return c
 }
 
 func TestOnlyAStuckStartIsObserved(t *testing.T) {
 	c := newQuietScene(t)
-	c.s.life.started = time.Now()
+	c.s.life.Started = time.Now()
 	for _, phase := range []string{statusapi.StateStopping, statusapi.StateStarting} {
-		c.s.life.phase = phase
+		c.s.life.Phase = phase
 		if c.s.notifySources(t.Context()) != nil {
 			t.Errorf("a cluster that is %s is observed", phase)
 		}
 	}
-	c.s.life.startupErr = errors.New("osd.1 does not start")
+	c.s.life.EndStartup(errors.New("osd.1 does not start"))
 	if list := c.s.notifySources(t.Context()); len(list) != 1 || !list[0].Partial ||
 		list[0].Checks[0].Code != string(codes.UpIncomplete) {
 		t.Errorf("%+v", list)
@@ -49,10 +49,10 @@ func TestOnlyAStuckStartIsObserved(t *testing.T) {
 func TestAFailingDiskOfTheAgentIsAnnounced(t *testing.T) {
 	c, hook := newQuietScene(t), notifytest.Receiver(t)
 	c.sight.Health = map[storage.DiskID]smart.Health{"D1": {State: smart.Failing, Concerns: []string{"8 unreadable sectors"}}}
-	listener, err := server.ListenUnix(t.Context(), agentapi.Socket(c.s.dir))
+	listener, err := server.ListenUnix(t.Context(), agentapi.Socket(c.s.in.Dir))
 	c.must(err)
 	c.run(func(ctx context.Context) error { return jsonrpc.Serve(ctx, listener, c.agent.Handler()) })
-	_, err = notify.Directory{DataDir: c.s.dir, Site: c.s.notifier.Site}.Add(t.Context(), notify.Target{
+	_, err = notify.Directory{DataDir: c.s.in.Dir, Site: c.s.notifier.Site}.Add(t.Context(), notify.Target{
 		Name: "hook", URL: storage.NewSecret(hook.Address), Settings: notify.Settings{Type: notify.JSON, CA: hook.CA, DelaySeconds: 1},
 	}, false, false)
 	c.must(err)

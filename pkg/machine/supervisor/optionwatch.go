@@ -3,10 +3,8 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -16,8 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/sizing"
-	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/health/codes"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 const optionInterval = 10 * time.Second
@@ -26,7 +23,7 @@ const optionInterval = 10 * time.Second
 // memory, which changes with the number of OSDs and the user's limit, and the options that protect deferred writes, because an upgrade of
 // Holdfast restarts no OSD.
 type optionWatch struct {
-	*installation
+	*installation.Installation
 
 	unchanged map[daemonOption]string // the options with which a daemon was started, and that need no queries
 	isFailing map[daemonOption]bool   // a failure is logged once
@@ -43,14 +40,14 @@ type daemonOption struct {
 func (w *optionWatch) run(ctx context.Context) {
 	w.unchanged, w.isFailing, w.hasTuned = map[daemonOption]string{}, map[daemonOption]bool{}, map[config.Ref]bool{}
 	for pause := time.Second; wait.For(ctx, pause); pause = optionInterval {
-		machine := sizing.Read(w.paths)
+		machine := sizing.Read(w.Paths)
 		w.findSmallCaches(ctx, machine)
 		for o, value := range w.wanted(machine) {
 			err := w.apply(ctx, o, value)
 			isStopped := errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
 			isFailing := err != nil && !isStopped && ctx.Err() == nil
 			if isFailing && !w.isFailing[o] {
-				w.tools.Log.Warn("could not check or change an option", logging.KeyDaemon, o.daemon.Name(), logging.KeyName, o.name, logging.KeyError,
+				w.Tools.Log.Warn("could not check or change an option", logging.KeyDaemon, o.daemon.Name(), logging.KeyName, o.name, logging.KeyError,
 					err)
 			}
 			w.isFailing[o] = isFailing
@@ -60,7 +57,7 @@ func (w *optionWatch) run(ctx context.Context) {
 
 func (w *optionWatch) wanted(machine sizing.Machine) map[daemonOption]string {
 	values := map[daemonOption]string{}
-	for _, r := range append(w.daemons(), w.agentOSDs()...) {
+	for _, r := range append(w.Daemons(), w.AgentOSDs()...) {
 		disk, isOnDisk := machine.Disks[r]
 		if isOnDisk || r.Kind == config.MDS {
 			values[daemonOption{r, sizing.CacheOption(r.Kind)}] = strconv.FormatInt(int64(machine.Cache(r)), 10)
@@ -84,7 +81,7 @@ func (w *optionWatch) findSmallCaches(ctx context.Context, machine sizing.Machin
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, optionInterval)
-		has, err := daemon.OptionSources(ctx, w.paths, r, "bluestore_cache_autotune")
+		has, err := daemon.OptionSources(ctx, w.Paths, r, "bluestore_cache_autotune")
 		cancel()
 		switch {
 		case err != nil: // the status reports an OSD that is stopped or hung
@@ -112,7 +109,7 @@ func (w *optionWatch) apply(ctx context.Context, o daemonOption, value string) e
 	delete(w.unchanged, o)
 	ctx, cancel := context.WithTimeout(ctx, optionInterval)
 	defer cancel()
-	has, err := daemon.OptionSources(ctx, w.paths, o.daemon, o.name)
+	has, err := daemon.OptionSources(ctx, w.Paths, o.daemon, o.name)
 	if err != nil {
 		return err
 	}
@@ -120,30 +117,14 @@ func (w *optionWatch) apply(ctx context.Context, o daemonOption, value string) e
 	case has.File != "": // an earlier version has started the daemon with small caches
 	case has.Monitors != "" || has.Default == value: // the user's setting comes first
 		if has.Override != "" {
-			return daemon.UnsetOption(ctx, w.paths, o.daemon, o.name)
+			return daemon.UnsetOption(ctx, w.Paths, o.daemon, o.name)
 		}
 		if has.Default == value {
 			w.unchanged[o] = value
 		}
 	case has.Override != value:
-		w.tools.Log.Info("changing an option of a running daemon", logging.KeyDaemon, o.daemon.Name(), logging.KeyName, o.name, "value", value)
-		return daemon.SetOption(ctx, w.paths, o.daemon, o.name, value)
+		w.Tools.Log.Info("changing an option of a running daemon", logging.KeyDaemon, o.daemon.Name(), logging.KeyName, o.name, "value", value)
+		return daemon.SetOption(ctx, w.Paths, o.daemon, o.name, value)
 	}
 	return nil
-}
-
-// memoryChecks reports a machine whose OSDs are slower than their disks allow.
-func (f facts) memoryChecks() []health.Check {
-	c := health.Check{Code: string(codes.MemoryLow), Severity: health.Info}
-	switch {
-	case f.whySmallCaches != "":
-		c.Message = "the OSDs start with small caches: " + f.whySmallCaches
-		c.Action = "add memory, or give Ceph more of it with `" + f.command("up", "--memory", "SIZE") + "`"
-	case len(f.smallCaches) > 0:
-		c.Message = "there is enough memory now, but these OSDs have started with small caches: " + strings.Join(f.smallCaches, ", ")
-		c.Action = fmt.Sprintf("when it suits you, restart this machine's daemons: run `%s`, then `%s`", f.command("down"), f.command("up"))
-	default:
-		return nil
-	}
-	return []health.Check{c}
 }

@@ -6,44 +6,24 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/sizing"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 func (s *startup) osdsCreated(context.Context) (bool, error) {
-	for _, osd := range s.ownOSDs() {
-		if !s.isCreated(config.OSDRef(osd.ID)) {
+	for _, osd := range s.in.OwnOSDs() {
+		if !s.in.IsCreated(config.OSDRef(osd.ID)) {
 			return false, nil
 		}
 	}
 	return true, nil
-}
-
-// agentOSDs returns the OSDs that the agent starts. These OSDs have a directory on this machine, but cluster.json does not assign them to
-// the supervisor.
-func (in *installation) agentOSDs() []config.Ref {
-	entries, err := os.ReadDir(in.dir)
-	if err != nil {
-		return nil // an unreadable directory counts as having no OSDs
-	}
-	var list []config.Ref
-	own := in.ownOSDs()
-	for _, entry := range entries {
-		text, isOSD := strings.CutPrefix(entry.Name(), string(config.OSD)+".")
-		id, err := strconv.Atoi(text)
-		isOwn := slices.ContainsFunc(own, func(o OSDState) bool { return o.ID == id })
-		if isOSD && err == nil && entry.IsDir() && !isOwn {
-			list = append(list, config.OSDRef(id))
-		}
-	}
-	return list
 }
 
 // makeOSDs creates the missing stores in parallel.
@@ -51,11 +31,11 @@ func (s *startup) makeOSDs(ctx context.Context) error {
 	if err := s.takeDisks(ctx); err != nil {
 		return err
 	}
-	own := s.ownOSDs()
+	own := s.in.OwnOSDs()
 	errs := make([]error, len(own))
 	var wg sync.WaitGroup
 	for i, osd := range own {
-		if !s.isCreated(config.OSDRef(osd.ID)) {
+		if !s.in.IsCreated(config.OSDRef(osd.ID)) {
 			wg.Go(func() { errs[i] = s.makeOSD(ctx, osd) })
 		}
 	}
@@ -65,87 +45,87 @@ func (s *startup) makeOSDs(ctx context.Context) error {
 
 // makeOSD creates one store. It first deletes the remains of an interrupted mkfs. That is safe, because an OSD whose store is not marked as
 // finished has never run. A cluster that has formed does not get here, even if a marker is lost.
-func (s *startup) makeOSD(ctx context.Context, osd OSDState) error {
+func (s *startup) makeOSD(ctx context.Context, osd installation.OSDState) error {
 	if osd.Disk != "" {
 		return s.makeOnDisk(ctx, osd)
 	}
 	r := config.OSDRef(osd.ID)
-	data := s.paths.Data(r)
+	data := s.in.Paths.Data(r)
 	if err := os.RemoveAll(data); err != nil {
 		return fmt.Errorf("clear the unfinished BlueStore data of %s: %w", r.Name(), err)
 	}
 	if err := os.Mkdir(data, 0o750); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
-	if _, err := s.tools.Runner.Run(ctx, sizing.WithDefaults(s.config.OSDMkfsCommand(r, osd.UUID), s.paths, r)); err != nil {
+	if _, err := s.in.Tools.Runner.Run(ctx, sizing.WithDefaults(s.in.Config.OSDMkfsCommand(r, osd.UUID), s.in.Paths, r)); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
-	return daemon.Mark(s.paths, r)
+	return daemon.Mark(s.in.Paths, r)
 }
 
 // takeDisks checks that every disk without a finished store is free. It records each such disk as taken before anything is written to it.
 func (s *startup) takeDisks(ctx context.Context) error {
 	changed := false
-	for i := range s.state.OSDs {
-		osd := &s.state.OSDs[i]
-		if osd.Disk == "" || osd.HandedOver || s.isCreated(config.OSDRef(osd.ID)) {
+	for i := range s.in.State.OSDs {
+		osd := &s.in.State.OSDs[i]
+		if osd.Disk == "" || osd.HandedOver || s.in.IsCreated(config.OSDRef(osd.ID)) {
 			continue
 		}
-		d, err := openDisk(osd.Disk)
+		d, err := installation.OpenDisk(osd.Disk)
 		if err != nil {
 			return err
 		}
-		disks := d.disks(s.state.FSID)
-		found, err := d.find(ctx, disks)
+		disks := d.Disks(s.in.State.FSID)
+		found, err := d.Find(ctx, disks)
 		if err != nil {
 			return err
 		}
-		if err := d.checkIdentity(found, osd.DiskID); err != nil {
+		if err := d.CheckIdentity(found, osd.DiskID); err != nil {
 			return err
 		}
 		if osd.Taken && hasStoreOf(found, osd.UUID) {
 			continue
 		}
-		if err := d.checkFree(ctx, disks, found); err != nil {
+		if err := d.CheckFree(ctx, disks, found); err != nil {
 			return err
 		}
 		changed = changed || !osd.Taken
 		osd.Taken = true
 	}
 	if changed {
-		return s.state.save(s.dir)
+		return s.in.State.Save(s.in.Dir)
 	}
 	return nil
 }
 
 // makeOnDisk creates a store with package osd. The supervisor starts the daemon.
-func (s *startup) makeOnDisk(ctx context.Context, o OSDState) error {
+func (s *startup) makeOnDisk(ctx context.Context, o installation.OSDState) error {
 	r := config.OSDRef(o.ID)
-	d, err := openDisk(o.Disk)
+	d, err := installation.OpenDisk(o.Disk)
 	if err != nil {
 		return err
 	}
-	disks := d.disks(s.state.FSID)
-	found, err := d.find(ctx, disks)
+	disks := d.Disks(s.in.State.FSID)
+	found, err := d.Find(ctx, disks)
 	if err != nil {
 		return err
 	}
-	cluster, err := s.access.connect(ctx)
+	cluster, err := s.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	if err := s.register(ctx, o); err != nil {
 		return err
 	}
-	node := &osd.Node{Cluster: cluster, Run: s.tools.Runner, Disks: disks, FSID: s.state.FSID, Paths: s.paths}
+	node := &osd.Node{Cluster: cluster, Run: s.in.Tools.Runner, Disks: disks, FSID: s.in.State.FSID, Paths: s.in.Paths}
 	if err := node.Make(ctx, osd.Request{UUID: o.UUID, Disk: found.ID}); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}
-	return finishOnDisk(s.paths, o)
+	return finishOnDisk(s.in.Paths, o)
 }
 
 // finishOnDisk prepares the directory of an OSD for the supervisor, which starts it without looking for its disk.
-func finishOnDisk(paths config.Paths, o OSDState) error {
+func finishOnDisk(paths config.Paths, o installation.OSDState) error {
 	r := config.OSDRef(o.ID)
 	link := paths.Block(o.ID) // after a boot the device may have another name
 	if err := errors.Join(os.Remove(link), os.Symlink(o.Disk, link)); err != nil {
@@ -155,8 +135,8 @@ func finishOnDisk(paths config.Paths, o OSDState) error {
 }
 
 // register adds the OSD to the OSD map. It is idempotent.
-func (s *startup) register(ctx context.Context, o OSDState) error {
-	c, err := s.access.connect(ctx)
+func (s *startup) register(ctx context.Context, o installation.OSDState) error {
+	c, err := s.access.Connect(ctx)
 	if err == nil {
 		err = commands.OSDCreate(ctx, c, o.UUID, o.ID)
 	}
@@ -164,4 +144,9 @@ func (s *startup) register(ctx context.Context, o OSDState) error {
 		return fmt.Errorf("register osd.%d: %w", o.ID, err)
 	}
 	return nil
+}
+
+// hasStoreOf reports whether the disk contains the store of the OSD with this UUID, even an incomplete one.
+func hasStoreOf(d storage.Disk, uuid string) bool {
+	return slices.ContainsFunc(d.Contents, func(c storage.Content) bool { return c.OSD != nil && c.OSD.UUID == uuid })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -20,7 +21,7 @@ func (ob *observer) withoutPolicy(ctx context.Context, raises []placement.Raise)
 	defer cancel()
 	specs, err := ob.policies(ctx)
 	if err != nil {
-		ob.tools.Log.Debug("could not read the policies", logging.KeyError, err)
+		ob.in.Tools.Log.Debug("could not read the policies", logging.KeyError, err)
 		return raises
 	}
 	return slices.DeleteFunc(raises, func(r placement.Raise) bool {
@@ -31,11 +32,11 @@ func (ob *observer) withoutPolicy(ctx context.Context, raises []placement.Raise)
 
 // policies reads the specs of all policies, by their names.
 func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
-	store, err := pki.Open(ob.coordinatorDir(adminDir))
+	store, err := pki.Open(ob.in.CoordinatorDir(installation.AdminDir))
 	if err != nil {
 		return nil, err
 	}
-	client := coordinatorapi.New(store, ob.coordinatorAddresses())
+	client := coordinatorapi.New(store, ob.in.CoordinatorAddresses())
 	defer client.Close()
 	specs := map[string][]byte{}
 	for token := ""; ; {

@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 )
 
 // firstPools are the pools that a cluster starts with. They have few PGs, because each costs memory and peering time.
@@ -25,27 +27,23 @@ var firstPools = []admin.Pool{
 	{Name: config.PoolData, PGs: 16},
 }
 
-func (s *startup) makePools(ctx context.Context) error { return s.access.ensurePools(ctx, firstPools) }
-
-func firstFilesystem() admin.Filesystem {
-	return admin.Filesystem{Name: config.Filesystem, MetadataPool: config.PoolMeta, DataPools: []string{config.PoolData}}
-}
+func (s *startup) makePools(ctx context.Context) error { return s.access.EnsurePools(ctx, firstPools) }
 
 func (s *startup) makeFilesystem(ctx context.Context) error {
-	c, err := s.access.connect(ctx)
+	c, err := s.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	recovers := s.state.Rescue.Stage == rescueStarting
-	if s.state.Formed && !recovers { // after `ceph fs rm`, the pools still contain the files
-		if recovers, err = admin.NeedsFilesystemRecovery(ctx, c, firstFilesystem()); err != nil {
+	recovers := s.in.State.Rescue.Stage == installation.RescueStarting
+	if s.in.State.Formed && !recovers { // after `ceph fs rm`, the pools still contain the files
+		if recovers, err = admin.NeedsFilesystemRecovery(ctx, c, services.FirstFilesystem()); err != nil {
 			return err
 		}
 	}
 	if recovers {
 		err = recoverFilesystem(ctx, c)
 	} else {
-		err = admin.CreateFilesystem(ctx, c, firstFilesystem())
+		err = admin.CreateFilesystem(ctx, c, services.FirstFilesystem())
 	}
 	if err != nil {
 		return err
@@ -53,14 +51,14 @@ func (s *startup) makeFilesystem(ctx context.Context) error {
 	if err := s.startMDS(ctx); err != nil {
 		return err
 	}
-	if s.state.Formed {
+	if s.in.State.Formed {
 		return nil
 	}
 	// Validate the pool for snapshots now, so that the first image does not have to wait for the validation.
-	ctx, cancel := context.WithTimeout(ctx, osdsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, installation.OSDsTimeout)
 	defer cancel()
-	_, err = s.tools.Runner.Run(ctx, command.Cmd{Name: "rbd", Args: []string{
-		"--conf", s.paths.Conf(), "--name", config.Admin, "pool", "init", config.PoolRBD,
+	_, err = s.in.Tools.Runner.Run(ctx, command.Cmd{Name: "rbd", Args: []string{
+		"--conf", s.in.Paths.Conf(), "--name", config.Admin, "pool", "init", config.PoolRBD,
 	}})
 	return err
 }
@@ -68,9 +66,9 @@ func (s *startup) makeFilesystem(ctx context.Context) error {
 // recoverFilesystem waits until the OSDs serve the file system's metadata, and recreates the file system from it.
 func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
 	var last error
-	err := wait.Within(ctx, osdsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
+	err := wait.Within(ctx, installation.OSDsTimeout, "the file system's metadata cannot be read", "`holdfast status`",
 		func(ctx context.Context) (bool, error) {
-			last = admin.EnsureFilesystem(ctx, c, firstFilesystem())
+			last = admin.EnsureFilesystem(ctx, c, services.FirstFilesystem())
 			return last == nil || errors.Is(last, admin.ErrSeveralRanks) || errors.Is(last, admin.ErrNewDataPool), last
 		})
 	return cmp.Or(err, last)
@@ -80,8 +78,8 @@ func recoverFilesystem(ctx context.Context, c ceph.Cluster) error {
 // An MDS that starts afterwards does not wait for that client to reconnect (MDSRank::reconnect_start).
 func (s *startup) startMDS(ctx context.Context) error {
 	var before commands.Filesystem
-	err := wait.Within(ctx, mgrTimeout, "no manager became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
-		c, err := s.access.connect(ctx)
+	err := wait.Within(ctx, installation.MgrTimeout, "no manager became active", s.in.Paths.Log(), func(ctx context.Context) (bool, error) {
+		c, err := s.access.Connect(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -95,9 +93,9 @@ func (s *startup) startMDS(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	started, err := s.processes.startDaemon(mdsRef())
+	started, err := s.processes.StartDaemon(installation.MDSRef())
 	for key, server := range before.MDSMap.Info {
-		if started && server.Name == mdsRef().ID {
+		if started && server.Name == installation.MDSRef().ID {
 			s.deadMDS = key
 		}
 	}
@@ -106,7 +104,7 @@ func (s *startup) startMDS(ctx context.Context) error {
 
 // mdsMap returns the zero value if the file system does not exist.
 func (s *startup) mdsMap(ctx context.Context) (none commands.Filesystem, err error) {
-	c, err := s.access.connect(ctx)
+	c, err := s.access.Connect(ctx)
 	if err != nil {
 		return none, err
 	}
@@ -119,13 +117,13 @@ func (s *startup) mdsMap(ctx context.Context) (none commands.Filesystem, err err
 
 // awaitMDS waits for CephFS. An existing cluster starts without it, because RBD volumes and S3 do not need it.
 func (s *startup) awaitMDS(ctx context.Context) error {
-	isOptional := s.state.Formed && s.state.Rescue.Stage != rescueStarting
+	isOptional := s.in.State.Formed && s.in.State.Rescue.Stage != installation.RescueStarting
 	if isOptional && s.isFilesystemFailed(ctx) {
-		s.life.notify(fmt.Sprintf("CephFS stays down, because an administrator has stopped it: to start it, run `%s`",
-			datadir.Command(s.dir, "ceph", "fs", "set", config.Filesystem, "joinable", "true")))
+		s.life.Notify(fmt.Sprintf("CephFS stays down, because an administrator has stopped it: to start it, run `%s`",
+			datadir.Command(s.in.Dir, "ceph", "fs", "set", config.Filesystem, "joinable", "true")))
 		return nil
 	}
-	err := wait.Within(ctx, mdsTimeout, "no MDS became active", s.paths.Log(), func(ctx context.Context) (bool, error) {
+	err := wait.Within(ctx, installation.MDSTimeout, "no MDS became active", s.in.Paths.Log(), func(ctx context.Context) (bool, error) {
 		fs, err := s.mdsMap(ctx)
 		if err != nil {
 			return false, err
@@ -134,7 +132,7 @@ func (s *startup) awaitMDS(ctx context.Context) error {
 		return fs.Active() > 0, fmt.Errorf("the MDS is not active yet")
 	})
 	if isOptional && errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
-		s.life.notify("CephFS is not available, because no MDS became active: see `holdfast status`")
+		s.life.Notify("CephFS is not available, because no MDS became active: see `holdfast status`")
 		return nil
 	}
 	return err
@@ -148,25 +146,25 @@ func (s *startup) isFilesystemFailed(ctx context.Context) bool {
 
 // recordCopies marks the pools created during bring-up as sized by Holdfast, so that they get more replicas when the cluster grows.
 func (s *startup) recordCopies(ctx context.Context) error {
-	c, err := s.access.connect(ctx)
+	c, err := s.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	return admin.RecordCopies(ctx, c, slices.Concat(firstPools, gatewayPools), s.config.Copies())
+	return admin.RecordCopies(ctx, c, slices.Concat(firstPools, installation.GatewayPools), s.in.Config.Copies())
 }
 
 // makeGroup creates the subvolume group. Success also proves that the mgr serves commands.
 func (s *startup) makeGroup(ctx context.Context) error {
-	return wait.Within(ctx, mgrTimeout, "the Ceph manager does not accept commands",
-		s.paths.Log(), func(ctx context.Context) (bool, error) {
-			r, err := s.access.cephReport(ctx)
+	return wait.Within(ctx, installation.MgrTimeout, "the Ceph manager does not accept commands",
+		s.in.Paths.Log(), func(ctx context.Context) (bool, error) {
+			r, err := s.access.CephReport(ctx)
 			if err != nil || !r.MgrMap.Available {
 				return false, err
 			}
-			if s.state.Formed && !r.mdsActive() { // the command would wait for an MDS
+			if s.in.State.Formed && !r.MDSActive() { // the command would wait for an MDS
 				return true, nil
 			}
-			c, err := s.access.connect(ctx)
+			c, err := s.access.Connect(ctx)
 			if err == nil {
 				err = admin.EnsureCSIGroup(ctx, c, config.Filesystem)
 			}

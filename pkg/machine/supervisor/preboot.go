@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 const prebootInterval = 5 * time.Second
@@ -23,13 +24,13 @@ func (ob *observer) releaseBootingOSDs(ctx context.Context) {
 		seen, _, _ := ob.snapshot()
 		for _, osd := range seen.OSDMap.OSDs {
 			limited, cancel := context.WithTimeout(ctx, prebootInterval)
-			waits := isUp(osd) && daemon.WaitsToBoot(limited, ob.paths, config.OSDRef(osd.ID))
+			waits := installation.IsUp(osd) && daemon.WaitsToBoot(limited, ob.in.Paths, config.OSDRef(osd.ID))
 			if waits && waited[osd.ID] {
-				c, err := ob.access.connect(limited)
+				c, err := ob.access.Connect(limited)
 				if err == nil {
 					err = commands.OSDDown(limited, c, osd.ID)
 				}
-				ob.tools.Log.Info("marking the former process of a starting OSD down", logging.KeyOSD, osd.ID, logging.KeyError, err)
+				ob.in.Tools.Log.Info("marking the former process of a starting OSD down", logging.KeyOSD, osd.ID, logging.KeyError, err)
 			}
 			waited[osd.ID] = waits
 			cancel()

@@ -5,8 +5,11 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 const (
@@ -16,21 +19,31 @@ const (
 	probeTimeout = 30 * time.Second
 )
 
+// prober tests whether the cluster accepts writes.
+type prober struct {
+	access   *installation.CephAccess
+	life     *installation.Lifecycle
+	observer *observer
+
+	probe   admin.WriteProbe
+	probing *keylock.Locks // one probe at a time
+}
+
 // probeWrites runs write probes until ctx is done. Errors appear in the status.
-func (s *Supervisor) probeWrites(ctx context.Context) {
+func (s *prober) probeWrites(ctx context.Context) {
 	for last := time.Now(); wait.For(ctx, probeInterval); last = time.Now() {
 		err := s.probeOnce(ctx)
 		if time.Since(last) > probeInterval+time.Second { // includes the sleep, in case the whole machine was paused
 			s.observer.stalled.Store(time.Now().Unix())
 		}
-		if err != nil && s.life.isUp() {
+		if err != nil && s.life.IsUp() {
 			s.observer.refreshObservation(ctx) // the probe may have failed because the cluster is full
 		}
 	}
 }
 
 // probeOnce runs a write probe now. If a probe is already running, it first waits for that probe to finish.
-func (s *Supervisor) probeOnce(ctx context.Context) error {
+func (s *prober) probeOnce(ctx context.Context) error {
 	release, err := s.probing.Lock(ctx, "probe")
 	if err != nil {
 		return err
@@ -40,21 +53,21 @@ func (s *Supervisor) probeOnce(ctx context.Context) error {
 	if seen.At.IsZero() {
 		return fault.New(fault.Unavailable, "the cluster's status has not been read yet")
 	}
-	c, err := s.access.connect(ctx)
+	c, err := s.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	return s.probe.Try(ctx, c, seen.Snapshot)
 }
 
-func (s *Supervisor) probeResult() health.Probe {
+func (s *prober) probeResult() health.Probe {
 	seen, _, _ := s.observer.snapshot()
 	return s.probe.Result(seen.Snapshot)
 }
 
 // awaitProbe probes until a write succeeds or the time limit expires. It does nothing if a recent probe has succeeded. A failure shows in
 // the status.
-func (s *Supervisor) awaitProbe(ctx context.Context, limit time.Duration) {
+func (s *prober) awaitProbe(ctx context.Context, limit time.Duration) {
 	if s.probeResult() == health.ProbeWritten {
 		return
 	}

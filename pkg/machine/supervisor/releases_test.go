@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest/recorded"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
 // recordedCluster connects to a replay of a recorded cluster.
@@ -26,9 +28,9 @@ func (r recordedCluster) Dial(context.Context, ceph.Endpoint, ceph.Credentials) 
 // over returns a supervisor that manages a recorded cluster, with the administrator's key.
 func over(t *testing.T, c recorded.Cluster) *Supervisor {
 	t.Helper()
-	s := supervisorOf(t.TempDir(), &State{})
-	s.tools.Dialer = recordedCluster{c}
-	path := s.paths.Keyring(config.Admin)
+	s := supervisorOf(t.TempDir(), &installation.State{})
+	s.in.Tools.Dialer = recordedCluster{c}
+	path := s.in.Paths.Keyring(config.Admin)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -57,10 +59,10 @@ func adminKey(t *testing.T, c recorded.Cluster) string {
 }
 
 // seenIn returns an observation of a recorded cluster.
-func seenIn(t *testing.T, c recorded.Cluster) observation {
+func seenIn(t *testing.T, c recorded.Cluster) verdict.Observation {
 	t.Helper()
 	observer := &over(t, c).observer.ceph
-	observer.OwnDisks = func(osds []osdEntry) map[int][]string { // the OSDs' files are not on this machine
+	observer.OwnDisks = func(osds []installation.OSDEntry) map[int][]string { // the OSDs' files are not on this machine
 		disks := map[int][]string{}
 		for _, osd := range osds {
 			disks[osd.ID] = []string{osd.UUID}
@@ -71,7 +73,7 @@ func seenIn(t *testing.T, c recorded.Cluster) observation {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return observation{Snapshot: snapshot, hostFree: 100 * storage.GiB, knowsHostFree: true}
+	return verdict.Observation{Snapshot: snapshot, HostFree: 100 * storage.GiB, KnowsHostFree: true}
 }
 
 // withoutPools stubs out the Pools method, which is the only call that a cluster snapshot makes apart from Ceph commands.
@@ -82,8 +84,8 @@ func (withoutPools) Pools(context.Context) ([]ceph.PoolInfo, error) { return nil
 func TestStatusOfEachRelease(t *testing.T) {
 	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
 		seen := seenIn(t, c)
-		r := cephReport{seen.Status}
-		if !r.settled() || !r.mdsActive() || r.PGMap.PGs != 57 || r.PGMap.Total != 16<<30 || r.PGMap.Used == 0 ||
+		r := installation.CephReport{Status: seen.Status}
+		if !r.Settled() || !r.MDSActive() || r.PGMap.PGs != 57 || r.PGMap.Total != 16<<30 || r.PGMap.Used == 0 ||
 			r.PGMap.Avail+r.PGMap.Used != r.PGMap.Total {
 			t.Errorf("the report is %+v", r)
 		}
@@ -94,8 +96,8 @@ func TestStatusOfEachRelease(t *testing.T) {
 				t.Errorf("osd.%d is %+v, and of its space is used %+v", id, osd, usage)
 			}
 		}
-		f := facts{observed: seen}
-		v := f.report().Verdict
+		f := verdict.Facts{Observed: seen}
+		v := f.Report().Verdict
 		// the pool "coded" tolerates one loss
 		if !strings.HasPrefix(v.Data, "safe: all data has the copies and shards") || v.Writes != "work" ||
 			v.Spare != "1 more OSD; data written during the outage has no redundancy" {
@@ -121,27 +123,15 @@ func TestCopiesOfEachRelease(t *testing.T) {
 
 func TestTroubleOfEachRelease(t *testing.T) {
 	recorded.Each(t, "waiting", func(t *testing.T, c recorded.Cluster) {
-		r := cephReport{seenIn(t, c).Status}
-		if r.settled() || !r.Health.Checks["OSDMAP_FLAGS"].Muted || r.Health.Checks["OSDMAP_FLAGS"].Summary.Message == "" {
+		r := installation.CephReport{Status: seenIn(t, c).Status}
+		if r.Settled() || !r.Status.Health.Checks["OSDMAP_FLAGS"].Muted || r.Status.Health.Checks["OSDMAP_FLAGS"].Summary.Message == "" {
 			t.Errorf("the report is %+v", r)
 		}
 	})
 	recorded.Each(t, "full", func(t *testing.T, c recorded.Cluster) {
-		f := facts{observed: seenIn(t, c)}
-		if v := f.report().Verdict; f.report().Health != health.Err || v.Writes != "refused: no space" {
-			t.Errorf("the health is %s and the verdict %+v", f.report().Health, v)
-		}
-	})
-}
-
-func TestPreferredKeyOfEachRelease(t *testing.T) {
-	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
-		version, err := config.ParseVersion(string(c.Answer(t, "version")))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if wants, err := config.PreferredKey(c.Answer(t, "mon dump")); err != nil || wants != version.KeyType() {
-			t.Errorf("Ceph %s wants keys of the type %s, %v", version, wants, err)
+		f := verdict.Facts{Observed: seenIn(t, c)}
+		if v := f.Report().Verdict; f.Report().Health != health.Err || v.Writes != "refused: no space" {
+			t.Errorf("the health is %s and the verdict %+v", f.Report().Health, v)
 		}
 	})
 }
@@ -153,12 +143,12 @@ func TestUsersOfEachRelease(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.config.Ceph = version
+		s.in.Config.Ceph = version
 		// The users already have the desired caps and the daemons the desired keys, so nothing is set.
-		if _, err := s.access.ensureUser(t.Context(), config.Node, config.NodeCaps(config.FirstVolumes())); err != nil {
+		if _, err := s.access.EnsureUser(t.Context(), config.Node, config.NodeCaps(config.FirstVolumes())); err != nil {
 			t.Error(err)
 		}
-		if err := s.startup.keys.fetchKeys(t.Context()); err != nil {
+		if err := s.startup.keys.FetchKeys(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -168,8 +158,8 @@ func TestOSDsOfOtherMachinesAreToldByTheirAddress(t *testing.T) {
 	recorded.Each(t, "", func(t *testing.T, c recorded.Cluster) {
 		s := over(t, c)
 		for address, want := range map[string]bool{"127.0.0.1": false, "10.0.0.1": true} {
-			s.state.Address = address
-			away, err := s.startup.keys.remoteOSDs(t.Context())
+			s.in.State.Address = address
+			away, err := s.startup.keys.RemoteOSDs(t.Context())
 			if err != nil || slices.Contains(away, config.OSDRef(0)) != want {
 				t.Errorf("on %s these are elsewhere: %v, %v", address, away, err)
 			}

@@ -3,70 +3,33 @@ package supervisor
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
-	"github.com/holdfast-storage/holdfast/pkg/base/storage"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
-	"github.com/holdfast-storage/holdfast/pkg/health"
-	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 // Holdfast cannot see whether a secret is stored outside of the building, so the status reminds the user until they confirm it.
 
-// These entries of the monitors' key-value store have fingerprints, one in each line.
-const (
-	savedPrefix  = "holdfast/saved/"
-	exportedKey  = savedPrefix + "exported" // of the secrets in the last export
-	confirmedKey = savedPrefix + "confirmed"
-)
-
-func (a *cephAccess) readSaved(ctx context.Context) (map[string]string, error) {
-	if a.isClient() {
-		return map[string]string{}, nil
-	}
-	c, err := a.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return commands.ConfigKeyDump(ctx, c, savedPrefix)
-}
-
-func (a *cephAccess) setSaved(ctx context.Context, key, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
-	defer cancel()
-	c, err := a.connect(ctx)
-	if err == nil {
-		err = commands.ConfigKeySetSecret(ctx, c, key, storage.NewSecret(value))
-	}
-	if err != nil {
-		return fmt.Errorf("record that for all machines: %w", err)
-	}
-	return nil
-}
-
-func (in *installation) hasBackups() bool { return in.state.CSI && !in.isClient() }
-
 func isConfirmed(saved map[string]string, identity string) bool {
-	return slices.Contains(strings.Fields(saved[confirmedKey]), fingerprint([]byte(identity)))
+	return slices.Contains(strings.Fields(saved[installation.ConfirmedKey]), installation.Fingerprint([]byte(identity)))
 }
 
 // secretsToSave returns the fingerprints of all secrets that belong elsewhere, and the names of those that are not confirmed.
 func (s *Supervisor) secretsToSave(saved map[string]string) (fingerprints, unconfirmed []string, err error) {
 	add := func(name, identity string) {
-		fingerprints = append(fingerprints, fingerprint([]byte(identity)))
+		fingerprints = append(fingerprints, installation.Fingerprint([]byte(identity)))
 		if !isConfirmed(saved, identity) {
 			unconfirmed = append(unconfirmed, name)
 		}
 	}
-	if record := saved[exportedKey]; record != "" {
+	if record := saved[installation.ExportedKey]; record != "" {
 		add("the last key export", record)
 	}
-	if !s.hasBackups() {
+	if !s.in.HasBackups() {
 		return fingerprints, unconfirmed, nil
 	}
 	targets, err := s.protection.Targets()
@@ -79,17 +42,17 @@ func (s *Supervisor) secretsToSave(saved map[string]string) (fingerprints, uncon
 }
 
 func (s *Supervisor) findUnsaved(ctx context.Context, _ jsonrpc.None) (unsaved machineapi.Unsaved, err error) {
-	if !s.life.isUp() {
+	if !s.life.IsUp() {
 		return unsaved, fault.New(fault.Unavailable, "the cluster is not up")
 	}
-	ctx, cancel := context.WithTimeout(ctx, monTimeout)
+	ctx, cancel := context.WithTimeout(ctx, installation.MonTimeout)
 	defer cancel()
 	count, _, err := s.countUnexported(ctx)
-	unsaved.EncryptedData = count.hasEncryptedData()
-	if err != nil || !s.hasBackups() {
+	unsaved.EncryptedData = count.HasEncryptedData()
+	if err != nil || !s.in.HasBackups() {
 		return unsaved, err
 	}
-	saved, err := s.access.readSaved(ctx)
+	saved, err := s.access.ReadSaved(ctx)
 	if err = cmp.Or(err, s.protection.Refresh(ctx)); err != nil {
 		return unsaved, err
 	}
@@ -103,10 +66,10 @@ func (s *Supervisor) findUnsaved(ctx context.Context, _ jsonrpc.None) (unsaved m
 }
 
 func (s *Supervisor) confirmSaved(ctx context.Context, request machineapi.ConfirmRequest) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, monTimeout)
+	ctx, cancel := context.WithTimeout(ctx, installation.MonTimeout)
 	defer cancel()
-	saved, err := s.access.readSaved(ctx)
-	if err == nil && s.hasBackups() { // the targets are unknown after a start, and another machine may have added one
+	saved, err := s.access.ReadSaved(ctx)
+	if err == nil && s.in.HasBackups() { // the targets are unknown after a start, and another machine may have added one
 		err = s.protection.Refresh(ctx)
 	}
 	if err != nil {
@@ -117,16 +80,5 @@ func (s *Supervisor) confirmSaved(ctx context.Context, request machineapi.Confir
 		return unconfirmed, err
 	}
 	defer s.exports.noteExport(false)
-	return unconfirmed, s.access.setSaved(ctx, confirmedKey, strings.Join(fingerprints, "\n"))
-}
-
-func (f facts) savedChecks() []health.Check {
-	if f.unexported.unconfirmed == "" {
-		return nil
-	}
-	return []health.Check{{
-		Code: string(codes.SecretsNotSaved), Severity: health.Info,
-		Message: "a fire or a theft takes these too, unless they are stored elsewhere: " + f.unexported.unconfirmed,
-		Action:  fmt.Sprintf("store them outside of this building, then run `%s`", f.command("keys", "confirm")),
-	}}
+	return unconfirmed, s.access.SetSaved(ctx, installation.ConfirmedKey, strings.Join(fingerprints, "\n"))
 }

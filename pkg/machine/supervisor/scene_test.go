@@ -37,6 +37,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
@@ -45,8 +47,8 @@ import (
 type scene struct {
 	t      *testing.T
 	s      *Supervisor
-	seen   observation   // never replaced, because the supervisor has no key to poll with
-	age    time.Duration // the age of seen
+	seen   verdict.Observation // never replaced, because the supervisor has no key to poll with
+	age    time.Duration       // the age of seen
 	agent  *agent.Agent
 	sight  agent.Sight
 	member *member
@@ -90,18 +92,18 @@ func newScene(t *testing.T) *scene {
 		}),
 		member: &member{state: fsm.New(), leader: "c2", balancer: "off"},
 		sight:  agent.Sight{Inventory: inventory.Inventory{Generation: 1, Disks: []storage.Disk{{ID: "D1", Name: "sda"}}}},
-		s:      supervisorOf(dir, &State{Agent: true, Coordinators: []CoordinatorState{{Name: "c1"}}}),
+		s:      supervisorOf(dir, &installation.State{Agent: true, Coordinators: []installation.CoordinatorState{{Name: "c1"}}}),
 	}
 	t.Cleanup(func() { c.work.Wait(); os.RemoveAll(dir) })
-	c.s.state.CSI, c.s.life.phase = true, statusapi.StateUp
+	c.s.in.State.CSI, c.s.life.Phase = true, statusapi.StateUp
 	c.fill(10)
 	c.agent = agent.New(agent.Config{
 		Ledger: ledger.Of(dir), Log: log, Inventory: func() inventory.Inventory {
 			return c.sight.Inventory
 		}, Problems: func() []health.Check { return c.sight.Checks() },
 	})
-	c.must(errors.Join(os.MkdirAll(c.s.paths.Run(), 0o700), os.MkdirAll(c.s.csiDir(), 0o700)))
-	for _, socket := range []string{c.s.rbdSocket(), c.s.cephfsSocket()} {
+	c.must(errors.Join(os.MkdirAll(c.s.in.Paths.Run(), 0o700), os.MkdirAll(c.s.in.CSIDir(), 0o700)))
+	for _, socket := range []string{c.s.in.RBDSocket(), c.s.in.CephFSSocket()} {
 		s, err := server.Listen(t.Context(), "unix://"+socket, log, c.csi, "driver")
 		c.must(err)
 		csi.RegisterControllerServer(s.Registrar(), csi.UnimplementedControllerServer{})
@@ -132,10 +134,10 @@ func (c *scene) pages() (first, last string) {
 	for child, handler := range map[string]http.Handler{
 		child.CSI:        c.csi.Handler(),
 		child.Agent:      c.agent.MetricsHandler(func() agent.Sight { return c.sight }),
-		"coordinator.c1": coordinator.New(c.member, c.member, store, c.member, nil, c.s.tools.Log).MetricsHandler(),
+		"coordinator.c1": coordinator.New(c.member, c.member, store, c.member, nil, c.s.in.Tools.Log).MetricsHandler(),
 	} {
 		if child != c.silent {
-			listener, err := server.ListenUnix(c.t.Context(), c.s.metricsSocket(child))
+			listener, err := server.ListenUnix(c.t.Context(), c.s.in.MetricsSocket(child))
 			c.must(err)
 			c.run(func(ctx context.Context) error { return jsonrpc.Serve(ctx, listener, handler) })
 		}
@@ -155,11 +157,11 @@ func (c *scene) page() string {
 		start, response := time.Now(), httptest.NewRecorder()
 		c.seen.At = start.Add(-c.age)
 		c.s.observer.last, c.s.observer.tally.attempted = c.seen, start
-		free := c.seen.hostFree
+		free := c.seen.HostFree
 		c.s.observer.freeSpace = func(string) (storage.Bytes, error) { return free, nil }
-		c.s.probe.Started(start.Add(-time.Minute))
+		c.s.prober.probe.Started(start.Add(-time.Minute))
 		if !c.frozen {
-			c.s.probe.Wrote(start)
+			c.s.prober.probe.Wrote(start)
 		}
 		c.s.handleMetrics(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 		if time.Since(start) < time.Second {
@@ -254,7 +256,7 @@ func (c *scene) stopClusterPlan() {
 
 // useCSI makes a call that fails, and records an attachment.
 func (c *scene) useCSI() {
-	conn, err := grpc.NewClient("unix://"+c.s.rbdSocket(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("unix://"+c.s.in.RBDSocket(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	c.must(err)
 	defer conn.Close()
 	if _, err := csi.NewControllerClient(conn).DeleteVolume(c.t.Context(), &csi.DeleteVolumeRequest{VolumeId: "v"}); err == nil {

@@ -16,9 +16,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
-	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 	"github.com/holdfast-storage/holdfast/pkg/machine/settingscopy"
 	"github.com/holdfast-storage/holdfast/pkg/machine/shares"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/pkg/web/accounts"
 )
 
@@ -30,9 +31,9 @@ const (
 // settingsSync lets the settings survive this machine: it exchanges the notification targets with the monitors, and keeps the copy on the
 // OSDs current.
 type settingsSync struct {
-	*installation
-	access *cephAccess
-	life   *lifecycle
+	*installation.Installation
+	access *installation.CephAccess
+	life   *installation.Lifecycle
 
 	copy    *settingscopy.Copy
 	targets *notify.Shared
@@ -47,43 +48,35 @@ type lastingError struct {
 	since time.Time
 }
 
-func newSettingsSync(in *installation, access *cephAccess, life *lifecycle) *settingsSync {
-	y := &settingsSync{installation: in, access: access, life: life, changed: make(chan struct{}, 1)}
+func newSettingsSync(in *installation.Installation, access *installation.CephAccess, life *installation.Lifecycle) *settingsSync {
+	y := &settingsSync{Installation: in, access: access, life: life, changed: make(chan struct{}, 1)}
 	y.copy = &settingscopy.Copy{
-		Dir: in.dir, FSID: in.state.FSID, Connect: access.connect, Log: in.tools.Log,
-		IsRotated: func(id string) bool { return in.secretFiles().HasSwitched(id) },
-		Prefixes:  []string{backups.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, savedPrefix, accounts.Prefix},
+		Dir: in.Dir, FSID: in.State.FSID, Connect: access.Connect, Log: in.Tools.Log,
+		IsRotated: func(id string) bool { return in.SecretFiles().HasSwitched(id) },
+		Prefixes:  []string{backups.TargetPrefix, shares.PasswordPrefix, notify.PublishedPrefix, installation.SavedPrefix, accounts.Prefix},
 	}
-	site := notify.Site{Name: notify.MachineName(), Command: facts{dir: in.dir}.command}
-	y.targets = &notify.Shared{Directory: notify.Directory{DataDir: in.dir, Site: site}, Machine: in.state.NodeName, Down: y.downMembers}
-	if in.isMember() {
-		y.targets.Machine = in.state.Member
+	site := notify.Site{Name: notify.MachineName(), Command: verdict.Facts{Dir: in.Dir}.Command}
+	y.targets = &notify.Shared{Directory: notify.Directory{DataDir: in.Dir, Site: site}, Machine: in.State.NodeName, Down: y.downMembers}
+	if in.IsMember() {
+		y.targets.Machine = in.State.Member
 	}
 	return y
 }
 
 // downMembers chooses the first member by name that is up to send the messages of those that are down.
 func (y *settingsSync) downMembers(ctx context.Context) (down []string, isChosen bool) {
-	if !y.isMember() {
+	if !y.IsMember() {
 		return nil, false
 	}
 	isChosen = true
-	for _, m := range y.member.Others() {
-		if state := y.member.StateOf(ctx, m); !state.IsUp() && state.Err != nil {
+	for _, m := range y.Member.Others() {
+		if state := y.Member.StateOf(ctx, m); !state.IsUp() && state.Err != nil {
 			down = append(down, m.Name)
-		} else if m.Name < y.state.Member && state.Report.StandsIn {
+		} else if m.Name < y.State.Member && state.Report.StandsIn {
 			isChosen = false
 		}
 	}
 	return down, isChosen
-}
-
-func (in *installation) hasMachine(name string) bool {
-	if !in.isMember() {
-		return name == in.state.NodeName
-	}
-	m := in.roster().Machine(name)
-	return m != nil && m.Stage != roster.Removed
 }
 
 func (y *settingsSync) update(ctx context.Context) error {
@@ -91,42 +84,42 @@ func (y *settingsSync) update(ctx context.Context) error {
 	defer y.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
 	defer cancel()
-	c, err := y.access.connect(ctx)
+	c, err := y.access.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	// Only the leader is sure to know a machine that has just joined.
-	isGone := func(machine string) bool { return !y.hasMachine(machine) && (!y.isMember() || y.member.Leads()) }
+	isGone := func(machine string) bool { return !y.HasMachine(machine) && (!y.IsMember() || y.Member.Leads()) }
 	return errors.Join(y.targets.Exchange(ctx, c, isGone), y.publishExport(ctx, c), y.copy.Update(ctx))
 }
 
 // publishExport notifies the other members of an export that an earlier version has recorded only here.
 func (y *settingsSync) publishExport(ctx context.Context, c commands.Conn) error {
-	record, missing := os.ReadFile(exportedPath(y.dir))
+	record, missing := os.ReadFile(installation.ExportedPath(y.Dir))
 	if missing != nil {
 		return nil //nolint:nilerr // nothing was exported
 	}
-	saved, err := commands.ConfigKeyDump(ctx, c, savedPrefix)
-	if err != nil || saved[exportedKey] != "" {
+	saved, err := commands.ConfigKeyDump(ctx, c, installation.SavedPrefix)
+	if err != nil || saved[installation.ExportedKey] != "" {
 		return err
 	}
-	return y.access.setSaved(ctx, exportedKey, string(record))
+	return y.access.SetSaved(ctx, installation.ExportedKey, string(record))
 }
 
 // restore is the startup step after a rescue. If it fails, the loop tries again.
 func (y *settingsSync) restore(ctx context.Context) error {
-	given, missing := os.ReadFile(settingscopy.RescuedKeyPath(y.dir))
+	given, missing := os.ReadFile(settingscopy.RescuedKeyPath(y.Dir))
 	if missing != nil {
-		given, _ = os.ReadFile(settingscopy.KeyPath(y.dir)) // from a backup of the data directory
+		given, _ = os.ReadFile(settingscopy.KeyPath(y.Dir)) // from a backup of the data directory
 	}
 	err := y.update(ctx)
 	if err == nil {
 		err = y.update(ctx) // the monitors have the notification targets only now
 	}
-	if now, _ := os.ReadFile(settingscopy.KeyPath(y.dir)); err != nil {
-		y.life.notify("the backup targets and other settings are not restored yet; this is retried: " + err.Error())
+	if now, _ := os.ReadFile(settingscopy.KeyPath(y.Dir)); err != nil {
+		y.life.Notify("the backup targets and other settings are not restored yet; this is retried: " + err.Error())
 	} else if len(given) > 0 && !slices.Equal(given, now) {
-		y.life.notify("the backup targets, the passwords of SMB users and the notification targets were NOT restored: their key is older " +
+		y.life.Notify("the backup targets, the passwords of SMB users and the notification targets were NOT restored: their key is older " +
 			"than the last `holdfast keys rotate`, or their copy is damaged. Repeat the rescue with --keys and a newer export, or set them again")
 	}
 	return ctx.Err()
@@ -140,7 +133,7 @@ func (y *settingsSync) run(ctx context.Context) {
 		case <-y.changed:
 		case <-time.After(pause):
 		}
-		if !y.life.isUp() {
+		if !y.life.IsUp() {
 			continue
 		}
 		pause = settingsInterval
@@ -149,7 +142,7 @@ func (y *settingsSync) run(ctx context.Context) {
 			y.failure.Store(nil)
 		} else if ctx.Err() == nil && err.Error() != last.text {
 			y.failure.Store(&lastingError{err.Error(), last.since})
-			y.tools.Log.Warn("could not copy the settings for a rescue; will retry", logging.KeyError, err)
+			y.Tools.Log.Warn("could not copy the settings for a rescue; will retry", logging.KeyError, err)
 		}
 	}
 }

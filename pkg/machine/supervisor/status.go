@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
@@ -25,7 +27,7 @@ func (s *Supervisor) Status(ctx context.Context) *statusapi.Status {
 // volumes more often than an idle one.
 func (s *Supervisor) polledStatus(ctx context.Context) *statusapi.Status {
 	_, volumes, _ := s.observer.snapshot()
-	if idlePause(volumes) <= countInterval {
+	if idlePause(volumes) <= installation.CountInterval {
 		return s.Status(ctx)
 	}
 	s.observer.refreshObservation(ctx)
@@ -34,94 +36,94 @@ func (s *Supervisor) polledStatus(ctx context.Context) *statusapi.Status {
 
 // observedStatus builds the status from the last observation. The number of unexported keys may be older than usual by extraAge.
 func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration) *statusapi.Status {
-	if s.life.isUp() && s.probeResult() == health.ProbeMissing { // no recent probe: the cluster was full or the machine suspended
-		s.awaitProbe(ctx, statusPollTimeout)
+	if s.life.IsUp() && s.prober.probeResult() == health.ProbeMissing { // no recent probe: the cluster was full or the machine suspended
+		s.prober.awaitProbe(ctx, installation.StatusPollTimeout)
 	}
 	seen, volumes, err := s.observer.snapshot()
 	seen = s.observer.withFreeSpace(seen)
 	st := &statusapi.Status{
-		FSID: s.state.FSID, DataDir: s.dir, CephConf: s.paths.Conf(),
-		CSI:        statusapi.CSI{RBDSocket: s.rbdSocket(), CephFSSocket: s.cephfsSocket(), Dir: s.csiDir()},
-		MetricsURL: supervisorapi.MetricsURL(s.metricsAddress()),
+		FSID: s.in.State.FSID, DataDir: s.in.Dir, CephConf: s.in.Paths.Conf(),
+		CSI:        statusapi.CSI{RBDSocket: s.in.RBDSocket(), CephFSSocket: s.in.CephFSSocket(), Dir: s.in.CSIDir()},
+		MetricsURL: supervisorapi.MetricsURL(s.in.MetricsAddress()),
 		ObservedAt: seen.At, AgeSeconds: time.Since(seen.At).Seconds(), Volumes: volumes,
 		Checks: []health.Check{}, Pools: []statusapi.Pool{}, OSDs: statusapi.OSDs{List: []statusapi.OSD{}},
 	}
 	if seen.At.IsZero() {
 		st.AgeSeconds = -1
 	}
-	f := facts{observed: seen, err: err, dir: s.dir, probe: s.probeResult(), client: s.client.Load()}
-	if s.isClient() {
-		st.Client, st.CephConf = s.state.Client, ""
+	f := verdict.Facts{Observed: seen, Err: err, Dir: s.in.Dir, Probe: s.prober.probeResult(), Client: s.in.Client.Load()}
+	if s.in.IsClient() {
+		st.Client, st.CephConf = s.in.State.Client, ""
 	}
-	if s.isMember() {
+	if s.in.IsMember() {
 		st.Machines = s.machines(ctx, seen, err)
-		f.machines, f.others, f.maintenance = st.Machines, s.member.ProblemsOfOthers(), plannedOutage(st.Machines, s.roster(), seen)
+		f.Machines, f.Others, f.Maintenance = st.Machines, s.in.Member.ProblemsOfOthers(), plannedOutage(st.Machines, s.in.Roster(), seen)
 	}
-	f.noAgent = len(s.agentOSDs()) > 0 && !s.own.paused.Load() && !listen.IsListening(ctx, agentapi.Socket(s.dir))
+	f.NoAgent = len(s.in.AgentOSDs()) > 0 && !s.own.Paused.Load() && !listen.IsListening(ctx, agentapi.Socket(s.in.Dir))
 	for _, id := range seen.DownOSDs() {
-		if !s.hasOSD(id) {
-			f.absentOSDs = append(f.absentOSDs, config.OSDRef(id).Name())
+		if !s.in.HasOSD(id) {
+			f.AbsentOSDs = append(f.AbsentOSDs, config.OSDRef(id).Name())
 		}
 	}
 	s.readMachine(ctx, &f)
-	if st.State, st.Daemons = f.state, f.daemons; s.state.CSI && st.State == statusapi.StateUp {
-		f.orphans = s.observer.orphanCount()
+	if st.State, st.Daemons = f.State, f.Daemons; s.in.State.CSI && st.State == statusapi.StateUp {
+		f.Orphans = s.observer.orphanCount()
 	}
 	untested := s.areKeysUntested()
-	f.unexported = s.unexportedKeys(ctx, err == nil && st.State == statusapi.StateUp, extraAge)
-	f.unexported.whyNotCopied = s.settings.whyNotCopied()
-	f.locked, f.lockedErr = s.locked.snapshot(), s.locked.lastError()
-	if untested && f.unexported.volumes > 0 { // these volumes may need an import instead of an export
-		f.unexported.volumes, f.lockedErr = 0, cmp.Or(f.lockedErr, errKeysUntested)
+	f.UnexportedKeys = s.unexportedKeys(ctx, err == nil && st.State == statusapi.StateUp, extraAge)
+	f.UnexportedKeys.WhyNotCopied = s.settings.whyNotCopied()
+	f.Locked, f.LockedErr = s.locked.snapshot(), s.locked.lastError()
+	if untested && f.UnexportedKeys.Volumes > 0 { // these volumes may need an import instead of an export
+		f.UnexportedKeys.Volumes, f.LockedErr = 0, cmp.Or(f.LockedErr, verdict.ErrKeysUntested)
 	}
-	st.Protected, f.backups = s.protection.Status()
-	st.Mirrors, f.mirrors = s.mirrors.Status()
+	st.Protected, f.Backups = s.protection.Status()
+	st.Mirrors, f.Mirrors = s.mirrors.Status()
 	st.MirrorPeers = s.mirrors.Peers()
-	f.shares, f.network = s.shareChecks(f), append(f.network, s.plainNetworkChecks()...)
+	f.Shares, f.Network = s.shareChecks(f), append(f.Network, plainNetworkChecks(s.in)...)
 	s.fill(st, seen)
 	st.S3 = s.s3.Status()
-	report := f.report()
+	report := f.Report()
 	st.Health, st.Checks, st.Verdict = report.Health, report.Checks, report.Verdict
 	return st
 }
 
 // readMachine adds the facts that only this machine knows. It does not contact Ceph.
-func (s *Supervisor) readMachine(ctx context.Context, f *facts) {
-	if isAddressLost(s.state.Address) {
-		f.lostAddress = s.state.Address
+func (s *Supervisor) readMachine(ctx context.Context, f *verdict.Facts) {
+	if installation.IsAddressLost(s.in.State.Address) {
+		f.LostAddress = s.in.State.Address
 	}
-	if s.isMember() {
-		f.holds, f.cached = s.history().Holds(), s.sharing.PageCache.Notes()
-		f.network, f.unfinalized = s.network.Checks(), s.member.UpgradeChecks()
-	} else if !s.isClient() {
-		f.outdated = s.processes.outdated()
+	if s.in.IsMember() {
+		f.Holds, f.Cached = s.in.History().Holds(), s.sharing.PageCache.Notes()
+		f.Network, f.Unfinalized = s.network.Checks(), s.in.Member.UpgradeChecks()
+	} else if !s.in.IsClient() {
+		f.Outdated = s.processes.Outdated()
 	}
-	if !s.isClient() {
-		f.rotation = append(s.rotator.Checks(ctx), rescueCopyChecks(s.dir)...)
-		f.repairs = s.observer.upkeep.Checks()
+	if !s.in.IsClient() {
+		f.Rotation = append(s.rotator.Checks(ctx), rescueCopyChecks(s.in.Dir)...)
+		f.Repairs = s.observer.upkeep.Checks()
 	}
-	f.whySmallCaches, f.smallCaches = sizing.Read(s.paths).WhySmallCaches(), s.options.smallCaches()
-	f.state, f.startupErr = s.life.current()
-	f.daemons, f.looping = s.children.List()
-	if s.state.CSI && f.state == statusapi.StateUp {
-		for _, socket := range []string{s.rbdSocket(), s.cephfsSocket()} {
+	f.WhySmallCaches, f.SmallCaches = sizing.Read(s.in.Paths).WhySmallCaches(), s.options.smallCaches()
+	f.State, f.StartupErr = s.life.Current()
+	f.Daemons, f.Looping = s.children.List()
+	if s.in.State.CSI && f.State == statusapi.StateUp {
+		for _, socket := range []string{s.in.RBDSocket(), s.in.CephFSSocket()} {
 			if !listen.IsListening(ctx, socket) {
-				f.unresponsiveSockets = append(f.unresponsiveSockets, socket)
+				f.UnresponsiveSockets = append(f.UnresponsiveSockets, socket)
 			}
 		}
 		s.mounts.Refresh(ctx)
 	}
-	if s.state.CSI && (f.state == statusapi.StateUp || f.state == statusapi.StateStarting) {
-		f.mounts = s.mounts.Current(f.state == statusapi.StateUp)
+	if s.in.State.CSI && (f.State == statusapi.StateUp || f.State == statusapi.StateStarting) {
+		f.Mounts = s.mounts.Current(f.State == statusapi.StateUp)
 	}
-	f.certificates, f.undelivered, f.hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangs.checks(f.daemons)
+	f.Certificates, f.Undelivered, f.Hung = s.certificateChecks(time.Now()), s.notifyChecks(), s.hangDetector.hangs.checks(f.Daemons)
 }
 
 // fill copies Ceph's data into the status.
-func (s *Supervisor) fill(st *statusapi.Status, seen observation) {
+func (s *Supervisor) fill(st *statusapi.Status, seen verdict.Observation) {
 	stores := map[int]string{}
-	for _, osd := range s.ownOSDs() {
-		stores[osd.ID] = s.state.store(s.dir, osd)
+	for _, osd := range s.in.OwnOSDs() {
+		stores[osd.ID] = s.in.State.Store(s.in.Dir, osd)
 	}
 	for _, osd := range seen.OSDMap.OSDs {
 		usage := seen.Usage[osd.ID]
@@ -140,5 +142,5 @@ func (s *Supervisor) fill(st *statusapi.Status, seen observation) {
 		})
 	}
 	pg := seen.Status.PGMap
-	st.Capacity = statusapi.Capacity{Total: pg.Total, Used: pg.Used, Avail: pg.Avail, HostFree: int64(seen.hostFree)}
+	st.Capacity = statusapi.Capacity{Total: pg.Total, Used: pg.Used, Avail: pg.Avail, HostFree: int64(seen.HostFree)}
 }

@@ -9,12 +9,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
-	"github.com/holdfast-storage/holdfast/pkg/base/keylock"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/sizing"
-	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 	"github.com/holdfast-storage/holdfast/pkg/control/preflight"
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
@@ -23,6 +21,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/keyrotation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/membership"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/webpage"
 )
@@ -30,24 +31,24 @@ import (
 // Supervisor is the process that manages a directory's cluster. It starts the loops of its parts, serves the API, combines the status, and
 // stops everything. The parts are in assemble.go, and none of them knows the Supervisor.
 type Supervisor struct {
-	*installation
+	in   *installation.Installation
 	lock *filelock.File
 	gap  *gap // nil if the previous supervisor has stopped the cluster
 
-	life      *lifecycle
+	life      *installation.Lifecycle
 	children  *child.Table
-	processes *processes
-	access    *cephAccess
-	issuer    *issuer
+	processes *services.Processes
+	access    *installation.CephAccess
+	issuer    *installation.Issuer
 	startup   *startup
 	observer  *observer
 
-	csi         *csiConfig
-	attachments *attachments
+	csi         *services.CSIConfig
+	attachments *services.Attachments
 	mounts      *mounts.Watch
 	sharing     *mounts.Shared
 	s3          *gateway.Gateway
-	s3Host      *gatewayHost
+	s3Host      *services.GatewayHost
 	ui          *webpage.Page
 	notifier    *notify.Notifier
 	protection  protection
@@ -57,41 +58,41 @@ type Supervisor struct {
 	rotator     *keyrotation.Rotator
 
 	// Only a member uses these parts.
-	own      *ownReport
-	follower *rosterFollower
-	inviter  *inviter
-	rescue   *quorumRescue
+	own      *membership.OwnReport
+	follower *membership.RosterFollower
+	inviter  *membership.Inviter
+	rescue   *membership.QuorumRescue
 	network  *members.Encryption
 
-	probe       admin.WriteProbe
-	probing     *keylock.Locks // one probe at a time
-	exports     exportWatch
-	locked      lockedWatch
-	hangs       hangWatch
-	metricsPort metricsPort
-	options     *optionWatch
-	clientsMu   sync.Mutex // serialises the requests about the cluster's clients
+	prober       *prober
+	hangDetector *hangDetector
+	clients      *clientAdmin
+	wiper        *wiper
+	exports      exportWatch
+	locked       lockedWatch
+	metricsPort  metricsPort
+	options      *optionWatch
 }
 
 // Open runs the preflight checks, locks the directory, and loads or creates the cluster's state. It returns fault.Busy if a supervisor
 // already runs there.
-func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
-	if err := checkRoot(); err != nil {
+func Open(ctx context.Context, o installation.Options, tools installation.Tools) (*Supervisor, error) {
+	if err := installation.CheckRoot(); err != nil {
 		return nil, err
 	}
 	o.DataDir = datadir.Name(filepath.Clean(o.DataDir))
-	if err := cmp.Or(o.checkResumable(), checkDir(o.DataDir)); err != nil {
+	if err := cmp.Or(o.CheckResumable(), installation.CheckDir(o.DataDir)); err != nil {
 		return nil, err
 	}
-	load, err := o.prepareLoad(ctx, tools)
+	load, err := prepareLoad(ctx, &o, tools)
 	if err != nil {
 		return nil, err
 	}
-	lock, err := claim(ctx, o.DataDir)
+	lock, err := installation.Claim(ctx, o.DataDir)
 	if err != nil {
 		return nil, err
 	}
-	if err := o.checkResumable(); err != nil { // `holdfast down` may have had the lock
+	if err := o.CheckResumable(); err != nil { // `holdfast down` may have had the lock
 		return nil, errors.Join(err, lock.Close())
 	}
 	s := newSupervisor(o.DataDir, tools)
@@ -100,21 +101,21 @@ func Open(ctx context.Context, o Options, tools Tools) (*Supervisor, error) {
 		lock.Close()
 		return nil, err
 	}
-	if err := datadir.Record(s.dir); err != nil {
+	if err := datadir.Record(s.in.Dir); err != nil {
 		tools.Log.Warn("cannot record the name of the data directory; use no other name for it", logging.KeyError, err)
 	}
-	if last, exists := datadir.ReadDuty(s.dir); exists {
-		s.gap = gapAfter(last, s.life.started, filepath.Join(s.paths.Log(), "holdfastd.log"))
+	if last, exists := datadir.ReadDuty(s.in.Dir); exists {
+		s.gap = gapAfter(last, s.life.Started, filepath.Join(s.in.Paths.Log(), "holdfastd.log"))
 	}
 	s.assemble()
 	return s, nil
 }
 
 // prepareLoad runs the checks that must pass before the directory is created. It returns the function that loads the directory's state.
-func (o *Options) prepareLoad(ctx context.Context, tools Tools) (load func(*loader) error, err error) {
-	if o.isClient() {
+func prepareLoad(ctx context.Context, o *installation.Options, tools installation.Tools) (load func(*loader) error, err error) {
+	if o.IsClient() {
 		if !o.Stop {
-			err = errors.Join(o.checkForClient(), preflight.CheckClientPackages())
+			err = errors.Join(o.CheckForClient(), preflight.CheckClientPackages())
 		}
 		return func(l *loader) error { return l.loadClient(ctx, *o) }, err
 	}
@@ -125,7 +126,7 @@ func (o *Options) prepareLoad(ctx context.Context, tools Tools) (load func(*load
 		}
 	}
 	if !o.Stop {
-		if err := preflight.CheckPackages(o.runsCSI()); err != nil {
+		if err := preflight.CheckPackages(o.RunsCSI()); err != nil {
 			return nil, err
 		}
 		if o.S3.On {
@@ -133,7 +134,7 @@ func (o *Options) prepareLoad(ctx context.Context, tools Tools) (load func(*load
 				return nil, err
 			}
 		}
-		installed, err = runnableCeph(ctx, tools.Runner)
+		installed, err = installation.RunnableCeph(ctx, tools.Runner)
 	}
 	return func(l *loader) error { return l.loadCluster(ctx, *o, installed) }, err
 }
@@ -166,15 +167,15 @@ func (s *Supervisor) Run(ctx context.Context, report func(supervisorapi.Event) e
 	var request *supervisorapi.DownRequest
 	select {
 	case <-ctx.Done():
-	case r := <-s.life.stopping:
+	case r := <-s.life.Stopping:
 		request = &r
 	}
 	stop()
 	wg.Wait()
 	s.children.Close()
 	if request == nil {
-		s.warnOfDuty(datadir.RecordDuty(s.dir, true))
-		s.tools.Log.Info("supervisor is exiting; the daemons keep running (`holdfast down` stops them)")
+		s.warnOfDuty(datadir.RecordDuty(s.in.Dir, true))
+		s.in.Tools.Log.Info("supervisor is exiting; the daemons keep running (`holdfast down` stops them)")
 		return nil
 	}
 	return s.stopAll(ctx, *request)
@@ -182,55 +183,55 @@ func (s *Supervisor) Run(ctx context.Context, report func(supervisorapi.Event) e
 
 // loops returns the supervisor's concurrent jobs. Each returns when its context is done.
 func (s *Supervisor) loops() []func(context.Context) {
-	rotateLogs := func(ctx context.Context) { s.children.RotateLogs(ctx, filepath.Join(s.attachDir(), "*", "log")) }
-	list := []func(context.Context){s.bringUp, s.observer.run, s.probeWrites, s.watchMounts, rotateLogs, s.notifier.Run, s.renewDuty}
-	if s.isClient() {
-		return append(list, s.csi.followMonitors, s.followAddress)
+	rotateLogs := func(ctx context.Context) { s.children.RotateLogs(ctx, filepath.Join(s.in.AttachDir(), "*", "log")) }
+	list := []func(context.Context){s.bringUp, s.observer.run, s.prober.probeWrites, s.watchMounts, rotateLogs, s.notifier.Run, s.renewDuty}
+	if s.in.IsClient() {
+		return append(list, s.csi.FollowMonitors, s.followAddress)
 	}
-	if s.isMember() {
+	if s.in.IsMember() {
 		list = append(list, s.memberLoops()...)
 	} else { // among members, the leader does the repairs
 		list = append(list, s.observer.repair)
 	}
 	list = append(list, s.observer.releaseBootingOSDs)
 	list = append(list, s.options.run, s.removeBenchVolumes, s.rotator.Run, s.shares.Run, s.settings.run, s.watchFuseClients, s.mirrors.Run)
-	return append(list, s.renew, s.s3.Run, s.ui.Run, s.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
+	return append(list, s.renew, s.s3.Run, s.ui.Run, s.hangDetector.watchHangs, s.watchCertificates, s.protection.Run, s.watchLockedVolumes)
 }
 
 // bringUp repeats the steps until they succeed.
 func (s *Supervisor) bringUp(ctx context.Context) {
-	observe := func(ctx context.Context) error { return s.observer.pollOnce(ctx, observeTimeout) }
-	if s.isMember() {
-		observe = throughElections(observe)
+	observe := func(ctx context.Context) error { return s.observer.pollOnce(ctx, installation.ObserveTimeout) }
+	if s.in.IsMember() {
+		observe = services.ThroughElections(observe)
 	}
 	for {
-		err := runSteps(ctx, s.startup.steps(), s.life.publish)
+		err := installation.RunSteps(ctx, s.startup.steps(), s.life.Publish)
 		if err == nil {
-			err = errors.Join(s.startup.finish(), s.processes.awaitChildren(ctx), observe(ctx))
-			s.awaitProbe(ctx, probeTimeout)
-			if s.state.CSI { // the last count may have failed a moment ago, before the services ran
+			err = errors.Join(s.startup.finish(), s.processes.AwaitChildren(ctx), observe(ctx))
+			s.prober.awaitProbe(ctx, probeTimeout)
+			if s.in.State.CSI { // the last count may have failed a moment ago, before the services ran
 				s.observer.count(ctx)
 			}
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		events := s.life.endStartup(err)
+		events := s.life.EndStartup(err)
 		if err == nil {
-			s.tools.Log.Info("cluster is up")
-			events.publish(supervisorapi.Event{State: supervisorapi.EventReady})
+			s.in.Tools.Log.Info("cluster is up")
+			events.Publish(supervisorapi.Event{State: supervisorapi.EventReady})
 			return
 		}
-		s.tools.Log.Error("startup failed; will retry", logging.KeyError, err, "in", bringUpRetryInterval)
-		events.publish(supervisorapi.Event{State: supervisorapi.EventFail, Text: err.Error()})
+		s.in.Tools.Log.Error("startup failed; will retry", logging.KeyError, err, "in", bringUpRetryInterval)
+		events.Publish(supervisorapi.Event{State: supervisorapi.EventFail, Text: err.Error()})
 		if !wait.For(ctx, bringUpRetryInterval) {
 			return
 		}
-		s.life.restartEvents()
+		s.life.RestartEvents()
 	}
 }
 
 // Follow sends all progress events of the current startup.
 func (s *Supervisor) Follow(ctx context.Context, fn func(supervisorapi.Event) error) error {
-	return s.life.hub().follow(ctx, fn)
+	return s.life.Hub().Follow(ctx, fn)
 }

@@ -3,9 +3,9 @@ package supervisor
 import (
 	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 const (
@@ -31,9 +31,9 @@ type volumeTally struct {
 
 // due reports whether it is time to count again. requested is false while no client requests the status.
 func (t *volumeTally) due(now time.Time, requested bool) bool {
-	pause := max(countInterval, idlePause(t.volumes))
+	pause := max(installation.CountInterval, idlePause(t.volumes))
 	if failed := t.attempted.After(t.counted); requested || failed {
-		pause = max(maxObservationAge, t.pause)
+		pause = max(installation.MaxObservationAge, t.pause)
 	}
 	return now.Sub(t.attempted) > pause
 }
@@ -48,24 +48,4 @@ func (t *volumeTally) record(found statusapi.Volumes, orphans int, timedOut bool
 		t.volumes = uncounted
 	}
 	t.attempted, t.pause = now, wait.RecountPause(total, now.Sub(started))
-}
-
-// orphanCounts is the result of the CSI services' last search for orphans.
-type orphanCounts struct {
-	all      int
-	lost     int // the volumes and snapshots whose data is missing
-	resolved int // LostResolved of the last summary
-}
-
-// update takes the summary of a search, or the error of its request. Only a later search clears a loss; a restart of the services does not.
-func (c *orphanCounts) update(summary volumeapi.Summary, err error, timedOut bool) {
-	if err == nil || !timedOut {
-		c.all = summary.Total()
-	}
-	if err == nil { // a partial search clears only the losses that it has found resolved
-		c.lost, c.resolved = c.lost-max(0, summary.LostResolved-c.resolved), summary.LostResolved
-	}
-	if err == nil && summary.LostKnown || summary.Lost > c.lost {
-		c.lost = summary.Lost
-	}
 }

@@ -4,14 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/csi/volumeapi"
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
 func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
 	now := time.Now()
-	for volumes, pause := range map[int]time.Duration{0: countInterval, 300: countInterval, 10000: 5 * time.Minute} {
+	for volumes, pause := range map[int]time.Duration{0: installation.CountInterval, 300: installation.CountInterval, 10000: 5 * time.Minute} {
 		tally := volumeTally{volumes: uncounted}
 		if !tally.due(now, false) {
 			t.Error("the first count is not due")
@@ -38,32 +37,9 @@ func TestTheNumberOfVolumesSurvivesACountThatTimesOut(t *testing.T) {
 		var tally volumeTally
 		tally.record(c.last, 0, false, start, start)
 		now := start.Add(c.after)
-		tally.record(uncounted, 0, c.timedOut, now.Add(-observeTimeout), now)
+		tally.record(uncounted, 0, c.timedOut, now.Add(-installation.ObserveTimeout), now)
 		if tally.volumes != c.want || !tally.due(now.Add(31*time.Second), false) {
 			t.Errorf("%s: %+v, want %+v and a retry", name, tally, c.want)
-		}
-	}
-}
-
-func TestOnlyALaterSearchClearsALostVolume(t *testing.T) {
-	for name, c := range map[string]struct {
-		summary volumeapi.Summary
-		err     error
-		lost    int
-	}{
-		"the CSI services do not respond":     {err: fault.Unavailable, lost: 2},
-		"they have restarted":                 {lost: 2},
-		"one driver has found more":           {summary: volumeapi.Summary{Lost: 3}, lost: 3},
-		"a search has found nothing":          {summary: volumeapi.Summary{At: time.Now(), LostKnown: true}},
-		"it has not reached the cluster":      {summary: volumeapi.Summary{At: time.Now()}, lost: 2},
-		"a partial search has cleared one":    {summary: volumeapi.Summary{LostResolved: 1}, lost: 1},
-		"it has cleared more than were known": {summary: volumeapi.Summary{LostResolved: 3}},
-	} {
-		counts := orphanCounts{all: 2, lost: 2}
-		counts.update(c.summary, c.err, false) // the same summary is read until the next search
-		counts.update(c.summary, c.err, false)
-		if counts.lost != c.lost {
-			t.Errorf("%s: got %d, want %d", name, counts.lost, c.lost)
 		}
 	}
 }

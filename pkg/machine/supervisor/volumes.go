@@ -14,12 +14,12 @@ import (
 
 // countVolumes returns the number of volumes of each driver. On error, both counts are -1.
 func (ob *observer) countVolumes(ctx context.Context) (rbd, cephfs int, err error) {
-	for _, socket := range []string{ob.rbdSocket(), ob.cephfsSocket()} {
+	for _, socket := range []string{ob.in.RBDSocket(), ob.in.CephFSSocket()} {
 		if err := callController(ctx, socket); err != nil {
 			return -1, -1, err
 		}
 	}
-	counts, err := volumeapi.NewClient(volumeapi.Socket(ob.dir)).Counts(ctx)
+	counts, err := volumeapi.NewClient(volumeapi.Socket(ob.in.Dir)).Counts(ctx)
 	if err != nil {
 		return -1, -1, err
 	}

@@ -91,7 +91,7 @@ func (u *user) sendMail() {
 	u.submit("", "Send a test", "Delivery fails")
 	u.visit("")
 	u.Await("HF-NOTIFY-FAILING")
-	u.visit("settings", "Edit")
+	u.visit("settings", "Change")
 	u.submit("#edit", "Save target", "The target was changed", "key", notifytest.Password)
 	u.submit("", "Send a test", "accepted the test message")
 	if len(u.mail.Deliveries()) == 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph/release"
@@ -64,8 +65,8 @@ func recordUp(t *testing.T, dir string) []string {
 	var recorder transcript.Recorder
 	dialer := native.NewDialer()
 	defer dialer.Close()
-	options := supervisor.Options{DataDir: dir, CSI: new(false), Agent: new(false), S3: supervisorapi.Gateway{On: true}}
-	s, err := supervisor.Open(t.Context(), options, supervisor.Tools{
+	options := installation.Options{DataDir: dir, CSI: new(false), Agent: new(false), S3: supervisorapi.Gateway{On: true}}
+	s, err := supervisor.Open(t.Context(), options, installation.Tools{
 		Dialer: recorder.Dialer(dialer), Runner: command.System{}, Log: slog.New(slog.DiscardHandler),
 		Executable: realceph.Binary(t, "holdfastd"),
 	})

@@ -100,7 +100,8 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 	}
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
 		Cluster: backupjob.Writer(p.object.Namespace, string(namespace.UID), p.object.Name), Name: status.Name, Type: status.Type,
-		Lineage: string(status.UID), Snapshots: RuleOf(p.object.Spec.Snapshots), Backups: RuleOf(p.object.Spec.Backups), Options: optionsOf(p.object.Spec),
+		Lineage: string(status.UID), Snapshots: RuleOf(p.object.Spec.Snapshots), Backups: RuleOf(p.object.Spec.Backups),
+		Options: optionsOf(p.object.Spec),
 	}}
 	claim, err := p.claimSnapshot(ctx, r, snapshot, &request.Backup.Volume)
 	if err != nil {

@@ -40,7 +40,8 @@ func (p *protection) holdHistory() {
 	kept, none := &p.object.Status.Retention, &v1alpha1.RetentionRule{}
 	// Without a rule nothing expires, so the last one remains the measure for the next.
 	wanted := v1alpha1.RetentionRules{
-		Snapshots: cmp.Or(*cmp.Or(p.object.Spec.Snapshots, none), kept.Snapshots), Backups: cmp.Or(*cmp.Or(p.object.Spec.Backups, none), kept.Backups),
+		Snapshots: cmp.Or(*cmp.Or(p.object.Spec.Snapshots, none), kept.Snapshots), Backups: cmp.Or(*cmp.Or(p.object.Spec.Backups, none),
+			kept.Backups),
 	}
 	kept.RetentionRules = v1alpha1.RetentionRules{
 		Snapshots: longerOf(kept.Snapshots, wanted.Snapshots, retention.MaxSnapshots),

@@ -76,7 +76,8 @@ func (p *protection) claimOf(ctx context.Context, status *v1alpha1.ProtectedClai
 	claim := p.claims[status.Name]
 	if claim == nil {
 		claim = &corev1.PersistentVolumeClaim{}
-		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: status.Name}, claim); client.IgnoreNotFound(err) != nil {
+		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: status.Name},
+			claim); client.IgnoreNotFound(err) != nil {
 			return nil, fmt.Errorf("read the claim %s: %w", status.Name, err)
 		}
 	}

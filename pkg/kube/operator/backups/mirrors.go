@@ -212,7 +212,8 @@ func (s *restore) askForConfirmation() {
 			plural.Ago(found.Time.Time, s.now()))
 	}
 	s.setState(v1alpha1.ReasonConfirmationRequired, fmt.Sprintf("%s. To promote it, run `kubectl %s`", why,
-		shell.Join("-n", s.object.Namespace, "annotate", "--overwrite", "volumerestore", s.object.Name, v1alpha1.ConfirmPromotion+"="+s.confirmation())))
+		shell.Join("-n", s.object.Namespace, "annotate", "--overwrite", "volumerestore", s.object.Name, v1alpha1.ConfirmPromotion+"="+
+			s.confirmation())))
 }
 
 func (s *restore) useCopy(ctx context.Context, class *storagev1.StorageClass, claim *corev1.PersistentVolumeClaim) error {

@@ -99,7 +99,8 @@ func (p *protection) selectClaims(ctx context.Context) error {
 		return fault.New(fault.Invalid, "spec.selector: %w", err)
 	}
 	var list corev1.PersistentVolumeClaimList
-	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
+	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace),
+		client.MatchingLabelsSelector{Selector: selector}); err != nil {
 		return fmt.Errorf("list the claims: %w", err)
 	}
 	p.claims = map[string]*corev1.PersistentVolumeClaim{}

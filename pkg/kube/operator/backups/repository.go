@@ -35,7 +35,8 @@ func (s *restore) stopExpiry(ctx context.Context, repositoryID string) error {
 		return err
 	}
 	for _, listed := range all {
-		sameSecret := listed.Namespace == s.object.Namespace && listed.Spec.Repository != nil && *listed.Spec.Repository == s.object.Spec.Repository
+		sameSecret := listed.Namespace == s.object.Namespace && listed.Spec.Repository != nil &&
+			*listed.Spec.Repository == s.object.Spec.Repository
 		if !sameSecret && (repositoryID == "" || listed.Status.Repository.ID != repositoryID) {
 			continue
 		}

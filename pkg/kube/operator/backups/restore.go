@@ -88,7 +88,8 @@ func (s *restore) reconcile(ctx context.Context) error {
 		return s.restoreFromMirror(ctx)
 	}
 	if s.object.Status.Run != nil {
-		r := run{Controller: s.Controller, BackupRun: s.object.Status.Run, owner: s.object, repository: s.object.Spec.Repository, spec: s.object.Spec.Job}
+		r := run{Controller: s.Controller, BackupRun: s.object.Status.Run, owner: s.object, repository: s.object.Spec.Repository,
+			spec: s.object.Spec.Job}
 		switch {
 		case r.Finished:
 		case s.object.Status.VolumeName != "":
@@ -126,7 +127,8 @@ func (s *restore) reconcile(ctx context.Context) error {
 // newClaim returns the claim that has the requested name, or nil.
 func (s *restore) newClaim(ctx context.Context) (*corev1.PersistentVolumeClaim, error) {
 	var claim corev1.PersistentVolumeClaim
-	if err := s.Client.Get(ctx, client.ObjectKey{Namespace: s.object.Namespace, Name: s.object.Spec.Claim.Name}, &claim); apierrors.IsNotFound(err) {
+	if err := s.Client.Get(ctx, client.ObjectKey{Namespace: s.object.Namespace, Name: s.object.Spec.Claim.Name},
+		&claim); apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("read the claim %s: %w", s.object.Spec.Claim.Name, err)
@@ -164,7 +166,8 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 		if selector.ID == "" {
 			selector.Name = cmp.Or(selector.Name, s.object.Spec.Claim.Name)
 		}
-		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.object.Namespace, NamespaceUID: string(namespace.UID)}, nil)
+		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.object.Namespace, NamespaceUID: string(namespace.UID)},
+			nil)
 	}
 	found, encrypted := s.object.Status.Backup, class.Parameters[backupjob.EncryptedParameter] == "true"
 	switch size := s.object.Spec.Claim.Size; {

@@ -74,7 +74,8 @@ func RuleOf(rule *v1alpha1.RetentionRule) retention.Rule {
 func (p *protection) listSnapshots(ctx context.Context) (map[string][]*unstructured.Unstructured, error) {
 	var list unstructured.UnstructuredList
 	list.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshotList"))
-	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace), client.MatchingLabels{labelProtection: p.object.Name}); err != nil {
+	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace),
+		client.MatchingLabels{labelProtection: p.object.Name}); err != nil {
 		return nil, fmt.Errorf("list the VolumeSnapshots: %w", err)
 	}
 	byClaim := map[string][]*unstructured.Unstructured{}
