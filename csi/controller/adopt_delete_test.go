@@ -30,7 +30,7 @@ func (b *bench) used(t *testing.T, id string) {
 	b.must(t, b.unpublishFrom(t, id, "hf1:n1"))
 }
 
-func TestADeletionThatNeverBeganLeavesAForeignVolumeUsable(t *testing.T) {
+func TestDeletionThatNeverBeganLeavesAForeignVolumeUsable(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.used(t, v.id)
@@ -50,7 +50,7 @@ func TestADeletionThatNeverBeganLeavesAForeignVolumeUsable(t *testing.T) {
 	})
 }
 
-func TestAForeignVolumeWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
+func TestForeignVolumeWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	temp := oldImage + "-temp"
@@ -68,7 +68,7 @@ func TestAForeignVolumeWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
 	}
 }
 
-func TestAForeignSnapshotWhoseDeletionBeganIsNotRestored(t *testing.T) {
+func TestForeignSnapshotWhoseDeletionBeganIsNotRestored(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	id := b.legacySnapshot(t, v)
@@ -86,7 +86,7 @@ func TestAForeignSnapshotWhoseDeletionBeganIsNotRestored(t *testing.T) {
 	}
 }
 
-func TestAnAdoptedSnapshotIsFoundByNameWithoutAnyForeignVolume(t *testing.T) {
+func TestAdoptedSnapshotIsFoundByNameWithoutAnyForeignVolume(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	id := b.legacySnapshot(t, v)
@@ -100,7 +100,7 @@ func TestAnAdoptedSnapshotIsFoundByNameWithoutAnyForeignVolume(t *testing.T) {
 	}
 }
 
-func TestAForeignSnapshotThatIsOpenStays(t *testing.T) {
+func TestForeignSnapshotThatIsOpenStays(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	id := b.legacySnapshot(t, b.legacy(t, nil))
 	device := b.fake.Open(t, "rbd", "", "csi-snap-"+oldSnapshot)
@@ -113,7 +113,7 @@ func TestAForeignSnapshotThatIsOpenStays(t *testing.T) {
 	b.mustCreate(t, b.copyRequest("r", storage.GiB, id, ""))
 }
 
-func TestASnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
+func TestSnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	id := b.legacySnapshot(t, v)
@@ -145,7 +145,7 @@ func TestASnapshotThatAForeignVolumeShowsIsNotDeleted(t *testing.T) {
 	}
 }
 
-func TestACountThatCannotBeReadKeepsASnapshot(t *testing.T) {
+func TestCountThatCannotBeReadKeepsASnapshot(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	id := b.legacySnapshot(t, v)
@@ -154,7 +154,7 @@ func TestACountThatCannotBeReadKeepsASnapshot(t *testing.T) {
 }
 
 // librbd also reports "not found" for a clone whose parent is missing.
-func TestAForeignImageThatCannotBeOpenedIsNotTakenForGone(t *testing.T) {
+func TestForeignImageThatCannotBeOpenedIsNotTakenForGone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	for _, known := range []bool{false, true} {
@@ -176,7 +176,7 @@ func TestAForeignImageThatCannotBeOpenedIsNotTakenForGone(t *testing.T) {
 	b.must(t, b.remove(t, v.id))
 }
 
-func TestAnOrphanSaysWhatFinishingAForeignDeletionDeletes(t *testing.T) {
+func TestOrphanSaysWhatFinishingAForeignDeletionDeletes(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.failing(map[storage.Driver]string{storage.RBD: "Images.Rename ", storage.CephFS: "Subvolumes.Remove "}[b.driver], fault.Unavailable)

@@ -70,7 +70,7 @@ func (b *bench) things(t *testing.T) []string {
 	return slices.DeleteFunc(b.left(t), func(object string) bool { return strings.Contains(object, "csi.volumes.default") })
 }
 
-func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
+func TestForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		ctx := t.Context()
 		v := b.legacy(t, nil)
@@ -131,7 +131,7 @@ func TestAForeignVolumeIsUsedLikeOneOfOurs(t *testing.T) {
 	})
 }
 
-func TestADeletionOfAForeignVolumeCutOffAnywhereIsFinished(t *testing.T) {
+func TestForeignVolumeDeletionResumesAfterAnyInterruption(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		act := func(t *testing.T, b *bench) error { return b.remove(t, b.id(oldName)) }
 		c := scenario{"delete", func(t *testing.T, b *bench) { b.legacy(t, nil) }, act}
@@ -152,7 +152,7 @@ func TestADeletionOfAForeignVolumeCutOffAnywhereIsFinished(t *testing.T) {
 	}
 }
 
-func TestWhatTheJournalDoesNotSayIsNotDeleted(t *testing.T) {
+func TestForeignDeletionNeedsAJournalEntry(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.must(t, b.publishTo(t, v.id, "hf1:n1"))
@@ -175,7 +175,7 @@ func TestWhatTheJournalDoesNotSayIsNotDeleted(t *testing.T) {
 	})
 }
 
-func TestAForeignVolumeThatCannotBeAdoptedSaysWhy(t *testing.T) {
+func TestForeignVolumeThatCannotBeAdoptedSaysWhy(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, map[string]string{"csi.volume.encryptKMS": "vault"})
 		err := b.publishTo(t, v.id, "hf1:n1")
@@ -218,7 +218,7 @@ func (b *bench) legacySnapshot(t *testing.T, v legacy) (id string) {
 	return strings.Replace(v.id, oldUUID, oldSnapshot, 1)
 }
 
-func TestASnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
+func TestSnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		ctx := t.Context()
 		v := b.legacy(t, nil)
@@ -249,7 +249,7 @@ func TestASnapshotOfCephCSIIsRestoredAndDeleted(t *testing.T) {
 	})
 }
 
-func TestADeletionOfASnapshotOfCephCSICutOffAnywhereIsFinished(t *testing.T) {
+func TestForeignSnapshotDeletionResumesAfterAnyInterruption(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		act := func(t *testing.T, b *bench) error { return b.dropSnapshot(t, b.asked.snapshots["old"]) }
 		prepare := func(t *testing.T, b *bench) {
@@ -271,7 +271,7 @@ func TestADeletionOfASnapshotOfCephCSICutOffAnywhereIsFinished(t *testing.T) {
 	}
 }
 
-func TestAForeignVolumeHasSnapshotsAndClonesLikeOneOfOurs(t *testing.T) {
+func TestForeignVolumeHasSnapshotsAndClonesLikeOneOfOurs(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		s := b.snapshot(t, "s", &csi.Volume{VolumeId: v.id})
@@ -290,7 +290,7 @@ func TestAForeignVolumeHasSnapshotsAndClonesLikeOneOfOurs(t *testing.T) {
 	})
 }
 
-func TestASnapshotOfAForeignBlockVolumeIsRestoredAsOne(t *testing.T) {
+func TestSnapshotOfAForeignBlockVolumeIsRestoredAsOne(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	s := b.snapshot(t, "s", &csi.Volume{VolumeId: v.id}) // before the volume's access type is known
@@ -308,7 +308,7 @@ func TestASnapshotOfAForeignBlockVolumeIsRestoredAsOne(t *testing.T) {
 	wantClass(t, b.create(t, asBlock("other", own.GetSnapshotId())), fault.Invalid)
 }
 
-func TestOneForeignVolumeThatCannotBeLookedAtHidesNoOther(t *testing.T) {
+func TestUnreadableForeignVolumeHidesNoOther(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.failing("Objects.Pairs csi.volume.0"+oldUUID[1:], fault.Unavailable)
@@ -325,7 +325,7 @@ func TestOneForeignVolumeThatCannotBeLookedAtHidesNoOther(t *testing.T) {
 	})
 }
 
-func TestAnImageThatCephCSIWillEncryptIsNotAdopted(t *testing.T) {
+func TestImageThatCephCSIWillEncryptIsNotAdopted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	images := b.fake.Connect().Images("rbd", "")
@@ -352,7 +352,7 @@ func TestVolumesOfAPoolThatWasJustGrantedAreListedAndAdopted(t *testing.T) {
 	b.must(t, b.publishTo(t, v.id, "hf1:n1"))
 }
 
-func TestAMirroredImageIsNeitherAdoptedNorDeleted(t *testing.T) {
+func TestMirroredImageIsNeitherAdoptedNorDeleted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.legacy(t, nil)
 	info, err := b.fake.Connect().Images("rbd", "").Info(t.Context(), oldImage)
@@ -370,7 +370,7 @@ func TestAMirroredImageIsNeitherAdoptedNorDeleted(t *testing.T) {
 	wantClass(t, fresh.publishTo(t, v.id, "hf1:n1"), fault.Precondition)
 }
 
-func TestAForeignImageThatClonesNeedStaysUntilTheyAreGone(t *testing.T) {
+func TestForeignImageThatClonesNeedStaysUntilTheyAreGone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	ctx := t.Context()
 	v := b.legacy(t, nil)
@@ -398,7 +398,7 @@ func TestAForeignImageThatClonesNeedStaysUntilTheyAreGone(t *testing.T) {
 	}
 }
 
-func TestANodeThatKeepsAForeignVolumeIsFenced(t *testing.T) {
+func TestNodeThatKeepsAForeignVolumeIsFenced(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.must(t, b.publishTo(t, v.id, "hf1:a"))
@@ -416,7 +416,7 @@ func TestANodeThatKeepsAForeignVolumeIsFenced(t *testing.T) {
 }
 
 // The controllers of both drivers sweep the same fences, and a ceph-csi handle does not identify its driver.
-func TestTheOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
+func TestOtherDriverLeavesTheFenceOfAForeignVolumeAlone(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.legacy(t, nil)
 		b.must(t, b.publishTo(t, v.id, "hf1:a"))

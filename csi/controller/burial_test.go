@@ -16,7 +16,7 @@ import (
 )
 
 // A crash during the rename to a tombstone leaves the image with both names.
-func TestADeletionCutOffInMidRenameIsFinished(t *testing.T) {
+func TestDeletionResumesAfterInterruptedRename(t *testing.T) {
 	for _, snapshotFirst := range []bool{false, true} {
 		t.Run(fmt.Sprintf("the snapshot goes first %v", snapshotFirst), func(t *testing.T) {
 			b := newBench(t, storage.RBD, cephtest.NewFake())
@@ -40,7 +40,7 @@ func TestADeletionCutOffInMidRenameIsFinished(t *testing.T) {
 }
 
 // While it is unknown whether the rename started, the image must not move to the trash under one of its two names.
-func TestADeletionWaitsUntilItCanTellWhetherTheRenamingWasBegun(t *testing.T) {
+func TestDeletionWaitsUntilItCanTellWhetherTheRenamingWasBegun(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	h, err := volumeid.Parse(v.GetVolumeId())
@@ -62,7 +62,7 @@ func TestADeletionWaitsUntilItCanTellWhetherTheRenamingWasBegun(t *testing.T) {
 }
 
 // A client that opens the tombstone briefly, as librbd opens a parent, does not block its removal permanently.
-func TestATombstoneThatIsOpenIsLookedAtAgain(t *testing.T) {
+func TestOpenTombstoneIsCheckedAgain(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.snapshot(t, "s", v)
@@ -81,7 +81,7 @@ func TestATombstoneThatIsOpenIsLookedAtAgain(t *testing.T) {
 
 // A volume is deleted while it is being cloned. The deletion finds no snapshot, and then the clone takes one. Unless one operation waits
 // for the other, the image moves to the trash with that snapshot.
-func TestAVolumeDeletedWhileItIsClonedDoesNotLoseTheClonesSnapshot(t *testing.T) {
+func TestVolumeDeletedWhileItIsClonedDoesNotLoseTheClonesSnapshot(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v").GetVolumeId()
 	request := b.copyRequest("r", storage.GiB, "", source)
@@ -124,7 +124,7 @@ func TestAVolumeDeletedWhileItIsClonedDoesNotLoseTheClonesSnapshot(t *testing.T)
 }
 
 // An image in the trash has a snapshot, created late by a controller that is not allowed to fence.
-func TestAnImageInTheTrashThatHasASnapshotBecomesATombstone(t *testing.T) {
+func TestImageInTheTrashThatHasASnapshotBecomesATombstone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v").GetVolumeId()
 	h, err := volumeid.Parse(source)
@@ -153,7 +153,7 @@ func TestAnImageInTheTrashThatHasASnapshotBecomesATombstone(t *testing.T) {
 
 // The last clone of a removed snapshot was deleted, but the deletion was interrupted before it freed the snapshot. No other operation would
 // free it.
-func TestATombstoneIsFreedThoughItsLastCloneLeftASnapshot(t *testing.T) {
+func TestTombstoneIsFreedThoughItsLastCloneLeftASnapshot(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	source := b.make(t, "v").GetVolumeId()
 	h, err := volumeid.Parse(source)
@@ -169,7 +169,7 @@ func TestATombstoneIsFreedThoughItsLastCloneLeftASnapshot(t *testing.T) {
 
 // An administrator has added a deleted volume's image to an RBD group. The other images are still freed, and this one is freed once it
 // leaves the group.
-func TestATombstoneInAGroupKeepsNoOther(t *testing.T) {
+func TestTombstoneInAGroupKeepsNoOther(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	var tombstones []string
 	for _, name := range []string{"v", "w", "x"} {

@@ -36,7 +36,7 @@ func blocksOf[R interface{ GetBlockMetadata() []*csi.BlockMetadata }](messages [
 	return list
 }
 
-func TestABackupIsToldWhichBlocksChanged(t *testing.T) {
+func TestBackupIsToldWhichBlocksChanged(t *testing.T) {
 	for name, header := range map[string]storage.Bytes{"plain": 0, "encrypted": luks.HeaderSize} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, storage.RBD, cephtest.NewFake())

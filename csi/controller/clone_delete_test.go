@@ -9,7 +9,7 @@ import (
 )
 
 // The deletion has already moved the clone's image to the trash when it finds that the clone's source snapshot is in use.
-func TestACloneWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
+func TestCloneWhoseDeletionBeganIsNotUsedAgain(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	clone := b.mustCreate(t, b.copyRequest("c", storage.GiB, "", v.GetVolumeId())).GetVolumeId()

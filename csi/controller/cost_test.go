@@ -54,7 +54,7 @@ func TestCephFSExpandsAndSnapshotsWithOneManagerCommand(t *testing.T) {
 	}
 }
 
-func TestASnapshotOfAMovedVolumeHasTheNewPath(t *testing.T) {
+func TestSnapshotOfAMovedVolumeHasTheNewPath(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.fake.MoveSubvolumes()
@@ -69,7 +69,7 @@ func TestASnapshotOfAMovedVolumeHasTheNewPath(t *testing.T) {
 	}
 }
 
-func TestALookupDoesNotDependOnTheNumberOfVolumes(t *testing.T) {
+func TestLookupDoesNotDependOnTheNumberOfVolumes(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.make(t, "v")
 		s := b.snapshot(t, "s", v)
@@ -147,7 +147,7 @@ func TestPagesShareOneListing(t *testing.T) {
 	})
 }
 
-func TestACountReadsOnlyWhatHasChanged(t *testing.T) {
+func TestCountReadsOnlyWhatHasChanged(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		check := func(volumes, reads int) {
 			t.Helper()
@@ -175,7 +175,7 @@ func TestACountReadsOnlyWhatHasChanged(t *testing.T) {
 	})
 }
 
-func TestTheOrphanSearchOpensOnlyImagesWithSnapshots(t *testing.T) {
+func TestOrphanSearchOpensOnlyImagesWithSnapshots(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.makeMany(t, 10)
 	b.snapshot(t, "s", b.make(t, "v"))

@@ -138,7 +138,7 @@ func (b *bench) clear(t *testing.T) {
 }
 
 // A creation that was interrupted during rollback leaves an image that opens but is not listed. Such an image cannot be cloned.
-func TestAnImageThatIsNotListedIsMadeAnew(t *testing.T) {
+func TestUnlistedImageIsRecreated(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	var created atomic.Value
 	b.fake.Hook(func(op string) error {

@@ -24,7 +24,7 @@ func encrypted(r *csi.CreateVolumeRequest) *csi.CreateVolumeRequest {
 	return r
 }
 
-func TestTheHeaderOfAnEncryptedVolumeIsAddedToItsImage(t *testing.T) {
+func TestHeaderOfAnEncryptedVolumeIsAddedToItsImage(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	plain := b.request("v", storage.GiB)
 	plain.Parameters["encrypted"] = "true"
@@ -55,7 +55,7 @@ func TestTheHeaderOfAnEncryptedVolumeIsAddedToItsImage(t *testing.T) {
 	wantClass(t, err, fault.Invalid) // the copy is not encrypted, but its source is
 }
 
-func TestACopyThatIsAskedForAgainAfterItsSourceGrewHoldsTheSourceAsItIs(t *testing.T) {
+func TestCloneRetryAfterSourceGrewHasCurrentSource(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.mustCreate(t, encrypted(b.request("v", storage.GiB)))
 	copied := encrypted(b.copyRequest("c", 5*storage.GiB, "", v.GetVolumeId()))
@@ -88,7 +88,7 @@ func (b *bench) behindFirstGiB(t *testing.T, v *csi.Volume) (written []ceph.Exte
 }
 
 // librbd requires the copy to have its own RADOS object beyond the end of the source; see csi/rbd/encryption.go.
-func TestAnEncryptedCopyGrowsThoughItIsCutOffAtAnyPoint(t *testing.T) {
+func TestEncryptedCloneGrowsAfterAnyInterruption(t *testing.T) {
 	for _, stop := range []string{"Images.Info", "Images.Grow", "Images.Write"} {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		v := b.mustCreate(t, encrypted(b.request("v", storage.GiB)))

@@ -91,7 +91,7 @@ func (b *bench) condition(t *testing.T, id string) string {
 	return got.GetStatus().GetVolumeCondition().GetMessage()
 }
 
-func TestANodeThatKeepsAVolumeIsFencedBeforeAnotherGetsIt(t *testing.T) {
+func TestNodeThatKeepsAVolumeIsFencedBeforeAnotherGetsIt(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		id := b.make(t, "v").GetVolumeId()
 		must(t, b.publishTo(t, id, "hf1:a"))
@@ -119,7 +119,7 @@ func TestANodeThatKeepsAVolumeIsFencedBeforeAnotherGetsIt(t *testing.T) {
 	})
 }
 
-func TestANodeThatLetGoIsNotFenced(t *testing.T) {
+func TestNodeThatDetachedIsNotFenced(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		id := b.make(t, "v").GetVolumeId()
 		must(t, b.publishTo(t, id, "hf1:a"))
@@ -144,7 +144,7 @@ func TestANodeThatLetGoIsNotFenced(t *testing.T) {
 	})
 }
 
-func TestANodeThatWasAttachingCannotComeToAnEnd(t *testing.T) {
+func TestFencedNodeCannotFinishAttaching(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
 	must(t, b.publishTo(t, id, "hf1:a"))
@@ -163,7 +163,7 @@ func TestANodeThatWasAttachingCannotComeToAnEnd(t *testing.T) {
 	}
 }
 
-func TestANodeThatAttachesMeanwhileIsFencedToo(t *testing.T) {
+func TestNodeThatAttachesMeanwhileIsFencedToo(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
 	must(t, b.publishTo(t, id, "hf1:a"))
@@ -184,7 +184,7 @@ func TestANodeThatAttachesMeanwhileIsFencedToo(t *testing.T) {
 }
 
 // If a controller dies at any step of fencing, the next controller finishes the job. No other node gets the volume in between.
-func TestAFenceThatWasCutOffIsFinished(t *testing.T) {
+func TestInterruptedFenceIsFinished(t *testing.T) {
 	for at := 1; ; at++ {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		id := b.make(t, "v").GetVolumeId()
@@ -259,7 +259,7 @@ func TestOfNodesThatShareAVolumeOneIsFenced(t *testing.T) {
 	}
 }
 
-func TestAFencedNodeGetsTheVolumeAgain(t *testing.T) {
+func TestFencedNodeGetsTheVolumeAgain(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		id := b.make(t, "v").GetVolumeId()
 		must(t, b.publishTo(t, id, "hf1:a"))
@@ -283,7 +283,7 @@ func TestAFencedNodeGetsTheVolumeAgain(t *testing.T) {
 	})
 }
 
-func TestADeletedVolumeStaysClosedToItsFencedNode(t *testing.T) {
+func TestDeletedVolumeStaysClosedToItsFencedNode(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		id := b.make(t, "v").GetVolumeId()
 		must(t, b.publishTo(t, id, "hf1:a"))
@@ -304,7 +304,7 @@ func TestADeletedVolumeStaysClosedToItsFencedNode(t *testing.T) {
 	})
 }
 
-func TestAnUnreadableNoteKeepsTheVolumeWhereItIs(t *testing.T) {
+func TestUnreadableNoteKeepsTheVolumeWhereItIs(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
 	must(t, b.publishTo(t, id, "hf1:a"))
@@ -314,7 +314,7 @@ func TestAnUnreadableNoteKeepsTheVolumeWhereItIs(t *testing.T) {
 	wantClass(t, b.publishTo(t, id, "hf1:b"), fault.Precondition)
 }
 
-func TestAReadOnlyPublicationIsTold(t *testing.T) {
+func TestReadOnlyPublicationIsReported(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		id := b.make(t, "v").GetVolumeId()
 		for range 2 {
@@ -337,7 +337,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestAPersonTakesAVolumeFromANodeThatNobodyUnpublishes(t *testing.T) {
+func TestAdministratorUnpublishesAbandonedVolume(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
 	b.must(t, b.publishTo(t, id, "hf1:lost"))

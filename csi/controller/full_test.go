@@ -20,7 +20,7 @@ func wantFinal(t *testing.T, err error) {
 	}
 }
 
-func TestAFullPoolRefusesSnapshotsFinallyAndKeepsNothing(t *testing.T) {
+func TestFullPoolRefusesSnapshotsFinallyAndKeepsNothing(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.make(t, "v")
 		b.fake.SetFull(true)
@@ -39,7 +39,7 @@ func TestAFullPoolRefusesSnapshotsFinallyAndKeepsNothing(t *testing.T) {
 	})
 }
 
-func TestAFullPoolRefusesAnExpansionFinally(t *testing.T) {
+func TestFullPoolRefusesAnExpansionFinally(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	request := &csi.ControllerExpandVolumeRequest{
 		VolumeId: b.make(t, "v").GetVolumeId(), Secrets: secrets, CapacityRange: &csi.CapacityRange{RequiredBytes: int64(8 * storage.GiB)},

@@ -14,7 +14,7 @@ import (
 // A controller stalls until its leases expire, while another controller takes the snapshots and deletes them. The test repeats this with
 // the stall before each operation in turn. The first controller's later actions must not block new snapshots with that name or leave
 // anything behind: it rolls back its changes, and if it dies, the leftovers are found as orphans.
-func TestAnOvertakenControllerLeavesNothingOfAGroupSnapshot(t *testing.T) {
+func TestOvertakenControllerLeavesNothingOfAGroupSnapshot(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, mayFence := range []bool{true, false} {
 			for _, dies := range []bool{true, false} {

@@ -115,7 +115,7 @@ func TestGroupSnapshotsThatCannotBeAreRefused(t *testing.T) {
 }
 
 // If two groups referred to the same volumes by different handles, they would take their leases in different orders and deadlock.
-func TestAVolumeWithTwoHandlesIsOneMemberOfAGroup(t *testing.T) {
+func TestVolumeWithTwoHandlesIsOneMemberOfAGroup(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		b.edit(t, `[{"clusterID":"`+cluster+`","monitors":["127.0.0.1:1"],"cephCSI":{"clusterIDs":["xx"]}}]`)
 		v := b.legacy(t, nil)
@@ -130,7 +130,7 @@ func TestAVolumeWithTwoHandlesIsOneMemberOfAGroup(t *testing.T) {
 }
 
 // A controller that dies while it takes the snapshots leaves an RBD group with members, which could not be deleted.
-func TestAVolumeIsDeletedThoughAGroupSnapshotWasCutOff(t *testing.T) {
+func TestVolumeIsDeletedAfterInterruptedGroupSnapshot(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	one, two := b.make(t, "one"), b.make(t, "two")
 	dead := false

@@ -42,7 +42,7 @@ func TestDeletedVolumesAreFreedWhileACloneIsFlattened(t *testing.T) {
 }
 
 // The janitor searches for clones to flatten every ten minutes, and retries a failed one after a pause.
-func TestAFlatteningThatFailsDoesNotMultiply(t *testing.T) {
+func TestFlatteningThatFailsDoesNotMultiply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.LookAgain = time.Minute

@@ -16,7 +16,7 @@ import (
 
 // A stalled controller sends its request to the manager late, after another controller finished and expanded the volume and a pod used it.
 // Ceph would reset the quota, mode and owner.
-func TestALateCreationChangesNothingOfAVolumeThatAnotherFinished(t *testing.T) {
+func TestLateCreationChangesNothingOfAVolumeThatAnotherFinished(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	request := b.request("v", storage.GiB)
 	b.standStill(t, "Subvolumes.Create ", func(other *bench) string {
@@ -28,7 +28,7 @@ func TestALateCreationChangesNothingOfAVolumeThatAnotherFinished(t *testing.T) {
 	b.clear(t)
 }
 
-func TestALateExpansionDoesNotTakeBackALargerOne(t *testing.T) {
+func TestLateExpansionDoesNotTakeBackALargerOne(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
 	b.standStill(t, "Subvolumes.SetQuota ", func(other *bench) string {
@@ -40,7 +40,7 @@ func TestALateExpansionDoesNotTakeBackALargerOne(t *testing.T) {
 }
 
 // The volume existed before the call, so it is not a leftover of the call, whatever state its record is in.
-func TestAFailedExpansionTakesNoVolumeBack(t *testing.T) {
+func TestFailedExpansionTakesNoVolumeBack(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	id := b.make(t, "v").GetVolumeId()
 	b.fake.Hook(func(op string) error {

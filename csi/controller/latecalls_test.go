@@ -15,7 +15,7 @@ import (
 )
 
 // The library call continues while another controller takes over and removes the record.
-func TestWhatIsMadeAfterTheRecordIsGoneIsTakenBack(t *testing.T) {
+func TestLateCreationWithoutRecordIsUndone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.fake.Hook(func(op string) error {
 		if !strings.HasPrefix(op, "Images.Create ") {
@@ -42,7 +42,7 @@ func TestWhatIsMadeAfterTheRecordIsGoneIsTakenBack(t *testing.T) {
 }
 
 // Another controller can make an overtaken controller's call fail in any way, so the error may not indicate that the lease was lost.
-func TestWhatIsMadeLateIsTakenBackWhateverTheErrorIs(t *testing.T) {
+func TestLateCreationIsUndoneAfterAnyError(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	b.fake.Hook(func(op string) error {
 		name, isCreation := strings.CutPrefix(op, "Subvolumes.Create ")

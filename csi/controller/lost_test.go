@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
-func TestALostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
+func TestLostVolumeIsCountedUntilItIsDeleted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	first, second := b.make(t, "first"), b.make(t, "second")
 	b.drop(t)
@@ -80,7 +80,7 @@ func (b *bench) notedLosses(t *testing.T) (n int) {
 	return n
 }
 
-func TestALostSnapshotIsReported(t *testing.T) {
+func TestLostSnapshotIsReported(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.snapshot(t, "s", v)
@@ -210,7 +210,7 @@ func TestOnlyLostVolumesAreCheckedBetweenSearches(t *testing.T) {
 	}
 }
 
-func TestAFailedSearchIsRetried(t *testing.T) {
+func TestFailedSearchIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
@@ -240,7 +240,7 @@ type lostCounts map[storage.Driver]int
 func (c lostCounts) Lost(driver storage.Driver, n int) { c[driver] = n }
 func (c lostCounts) LostUnknown(driver storage.Driver) { delete(c, driver) }
 
-func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
+func TestMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 	b, counts := newBench(t, storage.RBD, cephtest.NewFake()), lostCounts{}
 	b.LostCounts = counts
 	b.lose(t, b.make(t, "v"))
@@ -273,7 +273,7 @@ func TestTheMetricOfLostVolumesIsAbsentWhileUnknown(t *testing.T) {
 	}
 }
 
-func TestTheLossesOfARemovedClusterAreCleared(t *testing.T) {
+func TestLossesOfARemovedClusterAreCleared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, storage.RBD, cephtest.NewFake())
 		b.lose(t, b.make(t, "v"))
@@ -284,7 +284,7 @@ func TestTheLossesOfARemovedClusterAreCleared(t *testing.T) {
 	})
 }
 
-func TestALostVolumeInAForbiddenPoolStaysCounted(t *testing.T) {
+func TestLostVolumeInAForbiddenPoolStaysCounted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.lose(t, b.make(t, "v"))
 	b.orphans(t)
@@ -354,7 +354,7 @@ func TestDeletingOrphansKeepsAdoptedVolumesInTheTrash(t *testing.T) {
 	}
 }
 
-func TestTheLossesOfARemovedClusterAreClearedWhileAnotherIsUnreachable(t *testing.T) {
+func TestLossesOfARemovedClusterAreClearedWhileAnotherIsUnreachable(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.lose(t, b.make(t, "v"))
 	b.orphans(t)
@@ -364,7 +364,7 @@ func TestTheLossesOfARemovedClusterAreClearedWhileAnotherIsUnreachable(t *testin
 	}
 }
 
-func TestALostVolumeStaysCountedWhileItsRecordIsLeasedOrDamaged(t *testing.T) {
+func TestLostVolumeStaysCountedWhileItsRecordIsLeasedOrDamaged(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.lose(t, v)
@@ -389,7 +389,7 @@ func TestALostVolumeStaysCountedWhileItsRecordIsLeasedOrDamaged(t *testing.T) {
 	expect("damaged")
 }
 
-func TestACopyOfALostVolumeNamesTheCause(t *testing.T) {
+func TestCopyOfALostVolumeNamesTheCause(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.make(t, "v")
 		b.lose(t, v)

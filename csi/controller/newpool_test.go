@@ -21,7 +21,7 @@ func (behind) Plan(ctx context.Context, _ clustermap.Site, r *record.Record) err
 	return nil
 }
 
-func TestAPoolThatWasJustMadeIsNotRefused(t *testing.T) {
+func TestPoolThatWasJustMadeIsNotRefused(t *testing.T) {
 	var s Server
 	var r record.Record
 	s.Backend = behind{}

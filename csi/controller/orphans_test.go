@@ -67,7 +67,7 @@ func (b *bench) sweep(t *testing.T) map[string]string {
 	return stays
 }
 
-func TestWhatNoRecordKnowsIsAnOrphanAndGoes(t *testing.T) {
+func TestOrphanWithoutRecordIsFoundAndDeleted(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.make(t, "v")
 		b.snapshot(t, "s", v)
@@ -95,7 +95,7 @@ func TestWhatNoRecordKnowsIsAnOrphanAndGoes(t *testing.T) {
 	})
 }
 
-func TestAnOrphanThatAClientHasOpenStays(t *testing.T) {
+func TestOrphanThatAClientHasOpenStays(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.drop(t)
 	id := b.orphans(t)[0].ID
@@ -113,7 +113,7 @@ func TestAnOrphanThatAClientHasOpenStays(t *testing.T) {
 	}
 }
 
-func TestARecordThatNobodyFinishesIsAnOrphanAfterAWhile(t *testing.T) {
+func TestUnfinishedRecordBecomesAnOrphan(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		b.fake.Hook(func(op string) error {
 			if strings.HasPrefix(op, "Images.Create ") || strings.HasPrefix(op, "Subvolumes.Create ") {
@@ -151,7 +151,7 @@ func TestARecordThatNobodyFinishesIsAnOrphanAfterAWhile(t *testing.T) {
 	})
 }
 
-func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
+func TestRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.make(t, "v")
 	b.must(t, b.fake.Connect().Images("rbd", "").Remove(t.Context(), v.GetVolumeContext()["image"]))
@@ -182,7 +182,7 @@ func TestTheRecordOfALostVolumeIsAnOrphanUnlessANodeHasIt(t *testing.T) {
 
 // The test runs an orphan sweep before each operation of a creation, and a whole creation before each operation of a sweep. The volume must
 // survive in every case.
-func TestNoCreateIsTakenForAnOrphan(t *testing.T) {
+func TestOrphanSearchIgnoresRunningCreation(t *testing.T) {
 	for _, driver := range []storage.Driver{storage.RBD, storage.CephFS} {
 		for _, within := range []string{"create", "search"} {
 			t.Run(string(driver)+" within "+within, func(t *testing.T) {
@@ -226,7 +226,7 @@ func raced(t *testing.T, driver storage.Driver, within string, at int) bool {
 	return true
 }
 
-func TestWhyPendingSaysWhatStandsInTheWay(t *testing.T) {
+func TestWhyPendingNamesTheObstacle(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		parameter := map[storage.Driver]string{storage.RBD: "pool", storage.CephFS: "fsName"}[b.driver]
 		bad := b.request("pvc-0815", storage.GiB)
@@ -268,7 +268,7 @@ func TestWhyPendingSaysWhatStandsInTheWay(t *testing.T) {
 	})
 }
 
-func TestARewrappedKeyOpensWithTheNewPassphraseAlone(t *testing.T) {
+func TestRewrappedKeyOpensWithTheNewPassphraseAlone(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	v := b.mustCreate(t, encrypted(b.request("v", storage.GiB)))
 	s := b.snapshot(t, "s", v)

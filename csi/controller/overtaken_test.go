@@ -15,7 +15,7 @@ import (
 // A creation is interrupted at some step. The controller that retries it stalls until its lease expires, while another controller finishes
 // the volume and returns it. The test repeats this with the stall before each operation in turn. The first controller's later actions must
 // not change that volume.
-func TestAnOvertakenControllerHarmsNoVolumeThatAnotherFinished(t *testing.T) {
+func TestOvertakenControllerHarmsNoVolumeThatAnotherFinished(t *testing.T) {
 	for _, c := range scenarios() {
 		if c.name != "create" && c.name != "restore" && c.name != "clone" {
 			continue
@@ -75,7 +75,7 @@ func (c scenario) overtakenAt(t *testing.T, cut, at int, mayFence bool) bool {
 
 // A controller stalls during a creation for longer than its lease, while another controller finishes the volume and deletes it. The first
 // controller's later requests must not reach the cluster.
-func TestAControllerThatLostItsLeaseIsCutOff(t *testing.T) {
+func TestControllerThatLostItsLeaseIsBlocklisted(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	request := b.request("v", storage.GiB)
 	b.fake.Hook(func(op string) error {

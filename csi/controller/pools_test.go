@@ -14,7 +14,7 @@ import (
 
 // A Ceph user that is restricted to Kubernetes' pool can still see other RBD pools. Despite them, a single run must both move a tombstone
 // to the trash and free it.
-func TestAPoolOfOthersKeepsNothingFromBeingFreed(t *testing.T) {
+func TestForeignPoolDoesNotBlockCleanup(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("vms", "rbd")
 	fake.Deny("vms")
@@ -51,7 +51,7 @@ func TestDeletedVolumesAreFreedInAPoolWithoutAnApplication(t *testing.T) {
 }
 
 // A connection keeps the caps that its user had when it connected, so a denial may be out of date.
-func TestARightThatWasJustGivenCounts(t *testing.T) {
+func TestNewCapsApplyImmediately(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("new", "rbd")
 	fake.Deny("new")
@@ -62,7 +62,7 @@ func TestARightThatWasJustGivenCounts(t *testing.T) {
 	b.must(t, b.remove(t, b.mustCreate(t, request).GetVolumeId()))
 }
 
-func TestAVolumeThatAPoolRefusesLeavesNothing(t *testing.T) {
+func TestVolumeThatAPoolRefusesLeavesNothing(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("others", "rbd")
 	fake.Deny("others")
@@ -79,7 +79,7 @@ func TestAVolumeThatAPoolRefusesLeavesNothing(t *testing.T) {
 }
 
 // One inaccessible pool does not affect the status of volumes in other pools.
-func TestAPoolThatRefusesHidesNoOtherVolume(t *testing.T) {
+func TestPoolThatRefusesHidesNoOtherVolume(t *testing.T) {
 	fake := cephtest.NewFake()
 	fake.AddPool("lost", "rbd")
 	b := newBench(t, storage.RBD, fake)

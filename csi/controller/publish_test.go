@@ -13,7 +13,7 @@ import (
 )
 
 // The location recorded in a PersistentVolume never changes, so the controller must pass the new one to the node.
-func TestANodeIsToldWhereAVolumeWasMoved(t *testing.T) {
+func TestNodeIsToldWhereAVolumeWasMoved(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	volume := b.make(t, "v")
 	told := func() string {

@@ -207,7 +207,7 @@ func TestFileSystemAskedForAtCreationIsTheNodesToMake(t *testing.T) {
 	wantClass(t, err, fault.Exists)
 }
 
-func TestOneAnswerHoldsABoundedPage(t *testing.T) {
+func TestListResponseIsBounded(t *testing.T) {
 	b := newBench(t, storage.CephFS, cephtest.NewFake())
 	store := record.NewStore(b.fake.Connect().Objects(record.Pool, "cephfs"), "test")
 	for i := range 1100 {

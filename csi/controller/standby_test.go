@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
-func TestTheNewestSnapshotOfAStandbyCopyIsDeletedOnlyAfterItsVolume(t *testing.T) {
+func TestNewestSnapshotOfAStandbyCopyIsDeletedOnlyAfterItsVolume(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		request := b.copyRequest("copy", storage.GiB, "", "")
 		request.VolumeContentSource = nil

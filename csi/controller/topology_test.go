@@ -32,7 +32,7 @@ func (b *bench) zoned(name string, preferred, requisite []*csi.Topology) *csi.Cr
 	return r
 }
 
-func TestAVolumeIsMadeWhereItIsUsed(t *testing.T) {
+func TestTopologyPlacesVolumeWhereItIsUsed(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		request := b.zoned("v", []*csi.Topology{zone("b"), zone("a")}, []*csi.Topology{zone("a"), zone("b")})
 		for range 2 {
@@ -57,7 +57,7 @@ func TestAVolumeIsMadeWhereItIsUsed(t *testing.T) {
 	})
 }
 
-func TestAFullPlaceIsPassedOver(t *testing.T) {
+func TestTopologySkipsFullPool(t *testing.T) {
 	b := newBench(t, storage.RBD, cephtest.NewFake())
 	b.fake.SetFull(true)
 	_, err := b.CreateVolume(t.Context(), b.zoned("v", nil, []*csi.Topology{zone("a"), zone("b")}))
@@ -80,7 +80,7 @@ func TestCapacityIsThatOfTheSegment(t *testing.T) {
 	})
 }
 
-func TestAVolumeWithoutPlacesIsUsedEverywhere(t *testing.T) {
+func TestVolumeWithoutTopologyIsAccessibleEverywhere(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		request := b.request("v", storage.GiB)
 		request.AccessibilityRequirements = &csi.TopologyRequirement{Requisite: []*csi.Topology{zone("a")}}
@@ -92,7 +92,7 @@ func TestAVolumeWithoutPlacesIsUsedEverywhere(t *testing.T) {
 	})
 }
 
-func TestABadListOfPoolsIsRefused(t *testing.T) {
+func TestBadListOfPoolsIsRefused(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		request := b.zoned("v", nil, nil)
 		request.Parameters[topology.Parameter] = `[{"poolName":"rbd"}]`

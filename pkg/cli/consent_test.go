@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 )
 
-func TestNothingIsDestroyedWithoutItsOwnToken(t *testing.T) {
+func TestDestructionNeedsItsOwnToken(t *testing.T) {
 	it := console.DestroyTarget{What: `volume "data" and its data`, PromptText: "data", Token: "id-1"}
 	for _, c := range []struct {
 		name    string
@@ -37,7 +37,7 @@ func TestNothingIsDestroyedWithoutItsOwnToken(t *testing.T) {
 	}
 }
 
-func TestTheDryRunOfDownPrintsTheTokenThatWipesTheCluster(t *testing.T) {
+func TestDryRunOfDownPrintsTheTokenThatWipesTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	const fsid = "6fb7c0a2-4c1f-4c0e-9c55-2f0f5f0c9a11"
 	if err := os.WriteFile(filepath.Join(dir, "cluster.json"), []byte(`{"kind":"`+config.IdentityKind+`","fsid":"`+fsid+`"}`),
@@ -54,7 +54,7 @@ func TestTheDryRunOfDownPrintsTheTokenThatWipesTheCluster(t *testing.T) {
 	fails(t, "down --wipe --token x --data-dir "+dir, "--token "+fsid)
 }
 
-func TestAPrintedCommandCanBePasted(t *testing.T) {
+func TestPrintedCommandCanBePasted(t *testing.T) {
 	t.Chdir(t.TempDir())
 	dir := filepath.Join(t.TempDir(), "<i>x</i> it's $HOME")
 	cmd := New(Streams{Out: io.Discard, Err: io.Discard}, "test")

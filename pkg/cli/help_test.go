@@ -68,7 +68,7 @@ func TestEveryCommandWithArgumentsHasAnExample(t *testing.T) {
 	}
 }
 
-func TestACommandThatDoesNotExistIsAnErrorEverywhere(t *testing.T) {
+func TestCommandThatDoesNotExistIsAnErrorEverywhere(t *testing.T) {
 	for _, c := range allCommands(t) {
 		if !c.HasSubCommands() {
 			continue
@@ -94,7 +94,7 @@ func TestACommandThatDoesNotExistIsAnErrorEverywhere(t *testing.T) {
 	}
 }
 
-func TestTheDataDirectoryComesFromTheFlagThenFromTheEnvironment(t *testing.T) {
+func TestDataDirectoryComesFromTheFlagThenFromTheEnvironment(t *testing.T) {
 	t.Setenv(console.DataDirVariable, "/srv/from-env")
 	for line, want := range map[string]string{
 		"status":                      "/srv/from-env",

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
-func TestADeviceIsOverwrittenOnlyWithItsToken(t *testing.T) {
+func TestDeviceIsOverwrittenOnlyWithItsToken(t *testing.T) {
 	tier.SystemAsRoot(t)
 	t.Chdir(t.TempDir())
 	old, want := bytes.Repeat([]byte("old!"), 6<<20), make([]byte, 20<<20+512)

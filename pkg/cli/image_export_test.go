@@ -114,7 +114,7 @@ func holds(t *testing.T, path string, want []byte) {
 	}
 }
 
-func TestAnImageIsExported(t *testing.T) {
+func TestImageIsExported(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, fake.Dialer())
 	disk := b.image(t, "i")
@@ -137,7 +137,7 @@ func full(from, to uint64, _ func(func(ceph.Extent) error) error, fn func(ceph.E
 }
 
 // The image takes three quarters of the free space. It fits as a raw file, but not in a format that needs an intermediate raw file.
-func TestAnExportWithoutRoomIsRefusedAndLeavesNothing(t *testing.T) {
+func TestExportWithoutSpaceIsRefusedAndLeavesNothing(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, imageiotest.Telling(fake.Dialer(), full))
 	var fs unix.Statfs_t
@@ -182,7 +182,7 @@ func (b exportBed) cutAtEnd(t *testing.T, fake *cephtest.Fake, path string) {
 }
 
 // If the file from an earlier run has been modified since, the command reports that and leaves the file unchanged.
-func TestAnExportThatWasChangedSinceItWasCutOff(t *testing.T) {
+func TestExportChangedAfterInterruption(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, fake.Dialer())
 	disk, path := b.image(t, "i"), b.file("i.img")
@@ -204,7 +204,7 @@ func TestAnExportThatWasChangedSinceItWasCutOff(t *testing.T) {
 }
 
 // A nightly backup must contain the current data, even if the previous run was interrupted at its end.
-func TestAnExportIsOfNowWhateverWasCutOffAtItsEnd(t *testing.T) {
+func TestExportIsCurrentAfterInterruptedCleanup(t *testing.T) {
 	for name, since := range map[string]struct {
 		does func(b exportBed, path string) error
 		argv []string
@@ -258,7 +258,7 @@ func (b exportBed) cut(t *testing.T, fake *cephtest.Fake, argv ...string) {
 	fake.Hook(nil)
 }
 
-func TestARestartRemovesTheSnapshotOfWhateverWasCutOff(t *testing.T) {
+func TestExportRestartRemovesInterruptedSnapshot(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, fake.Dialer())
 	b.image(t, "other")
@@ -276,7 +276,7 @@ func TestARestartRemovesTheSnapshotOfWhateverWasCutOff(t *testing.T) {
 	b.left(t, "other", "i.img")
 }
 
-func TestAnExportWhoseSnapshotIsGoneSaysHowToBeginAnew(t *testing.T) {
+func TestExportWithMissingSnapshotAdvisesRestart(t *testing.T) {
 	fake := cephtest.NewFake()
 	b := newExportBed(t, fake, fake.Dialer())
 	disk := b.image(t, "i")
@@ -298,11 +298,11 @@ func TestAnExportWhoseSnapshotIsGoneSaysHowToBeginAnew(t *testing.T) {
 	b.left(t, "i", "i.img")
 }
 
-// exportLine names the environment variable with the command line for TestAnExportInAnotherProcess.
+// exportLine names the environment variable with the command line for TestExportInAnotherProcess.
 const exportLine = "HOLDFAST_TEST_EXPORT"
 
 // This is a helper process that other tests run and kill.
-func TestAnExportInAnotherProcess(t *testing.T) {
+func TestExportInAnotherProcess(t *testing.T) {
 	line := os.Getenv(exportLine)
 	if line == "" {
 		t.Skip("others run it")
@@ -313,7 +313,7 @@ func TestAnExportInAnotherProcess(t *testing.T) {
 }
 
 // If an export is killed before any of its steps, the next run resumes it or finds it complete, and leaves no other files.
-func TestAnExportThatIsKilledGoesOn(t *testing.T) {
+func TestExportResumesAfterKill(t *testing.T) {
 	fake := cephtest.NewFake()
 	for _, name := range []string{"i.img", "i.vmdk"} {
 		t.Run(name, func(t *testing.T) {
@@ -323,7 +323,7 @@ func TestAnExportThatIsKilledGoesOn(t *testing.T) {
 			line := "image export --data-dir " + b.dir + " rbd:rbd/" + image + " " + path
 			found, step := 0, 1
 			for ; ; step++ {
-				cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestAnExportInAnotherProcess$")
+				cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExportInAnotherProcess$")
 				cmd.Env, cmd.Cancel = append(os.Environ(), exportLine+"="+line), nil // runKilled reaps the process, which exits with this thread
 				if !runKilled(t, cmd, step) {
 					break

@@ -113,7 +113,7 @@ func TestMovingPartitionsInPlaceNeedsTheToken(t *testing.T) {
 	}
 }
 
-func TestALinkedCloneNoticesThatItsParentGrewInPlace(t *testing.T) {
+func TestLinkedCloneNoticesThatItsParentGrewInPlace(t *testing.T) {
 	for _, subformat := range []string{"monolithicSparse", "monolithicFlat"} {
 		t.Chdir(t.TempDir())
 		growScript(t, `disk in 8 'label: dos\n2048,8192\n'; mkdir base clone
@@ -135,7 +135,7 @@ func TestALinkedCloneNoticesThatItsParentGrewInPlace(t *testing.T) {
 	}
 }
 
-func TestAHalfGrownDiskIsReportedWithItsJournal(t *testing.T) {
+func TestHalfGrownDiskIsReportedWithItsJournal(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("vm.img", append([]byte(inspect.UnfinishedMark), make([]byte, 1<<20)...)[:1<<20], 0o600); err != nil {
 		t.Fatal(err)
@@ -155,7 +155,7 @@ func TestAHalfGrownDiskIsReportedWithItsJournal(t *testing.T) {
 	expect("image check vm.img", true, "keep the journal file vm.img.holdfast-journal until the command has finished")
 }
 
-func TestAJournalThatIsASymbolicLinkIsRefused(t *testing.T) {
+func TestJournalThatIsASymbolicLinkIsRefused(t *testing.T) {
 	for _, target := range []string{"other", "missing"} {
 		t.Chdir(t.TempDir())
 		growScript(t, `disk in 8 'label: dos\n2048,8192\n'; cp in before; touch other; ln -s `+target+" in.holdfast-journal")

@@ -112,7 +112,7 @@ func TestImagesThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestAFileIsReplacedByItsToken(t *testing.T) {
+func TestFileIsReplacedByItsToken(t *testing.T) {
 	folder := t.TempDir()
 	line := "image convert " + rawImage(t, folder) + " " + filepath.Join(folder, "there.vdi")
 	existing := filepath.Join(folder, "there.vdi")
@@ -138,7 +138,7 @@ func TestAFileIsReplacedByItsToken(t *testing.T) {
 	}
 }
 
-func TestAFormatThatContradictsTheNameIsReported(t *testing.T) {
+func TestFormatThatContradictsTheNameIsReported(t *testing.T) {
 	folder := t.TempDir()
 	source := rawImage(t, folder)
 	for name, want := range map[string]bool{"a.vdi": true, "a.qcow2": false, "a.img": false, "a": false} {

@@ -73,7 +73,7 @@ func runPlugin(t *testing.T, args ...string) (output string, code int) {
 	return fmt.Sprint(out.String(), stderr.String(), err), console.CodeOf(err)
 }
 
-func TestThePluginShowsWhatAReadyClusterWaitsFor(t *testing.T) {
+func TestPluginShowsWhatAReadyClusterWaitsFor(t *testing.T) {
 	installFakeKubectl(t)
 	for reason, shown := range map[string]bool{v1alpha1.ReasonPodsNotRunning: true, v1alpha1.ReasonWorks: false} {
 		ready := fmt.Sprintf(`{"type": "Ready", "status": "True", "reason": %q, "message": "a pod"}`, reason)
@@ -84,7 +84,7 @@ func TestThePluginShowsWhatAReadyClusterWaitsFor(t *testing.T) {
 	}
 }
 
-func TestThePluginsHelpMarksTheCommandsForThisMachine(t *testing.T) {
+func TestPluginsHelpMarksTheCommandsForThisMachine(t *testing.T) {
 	out, _ := runPlugin(t, "--help")
 	for name, isLocal := range map[string]bool{"up": true, "volume": true, "status": false, "plan": false, "keys": false, "convert": false} {
 		if regexp.MustCompile(`(?m)^ +`+name+` +\[this machine\]`).MatchString(out) != isLocal {
@@ -93,7 +93,7 @@ func TestThePluginsHelpMarksTheCommandsForThisMachine(t *testing.T) {
 	}
 }
 
-func TestThePluginWorksOnKubernetes(t *testing.T) {
+func TestPluginWorksOnKubernetes(t *testing.T) {
 	installFakeKubectl(t)
 	for _, c := range []struct {
 		line, says string
@@ -128,7 +128,7 @@ func TestThePluginWorksOnKubernetes(t *testing.T) {
 	}
 }
 
-func TestThePluginFindsTheNamespaceOfTheCluster(t *testing.T) {
+func TestPluginFindsTheNamespaceOfTheCluster(t *testing.T) {
 	installFakeKubectl(t)
 	for _, c := range []struct{ namespaces, line, says string }{
 		{"storage storage", "status", "CephCluster storage/ceph"},

@@ -25,8 +25,8 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 	}
 }
 
-// TestTheManualShowsWhatCommandsPrint runs the calculation commands whose output the manual shows.
-func TestTheManualShowsWhatCommandsPrint(t *testing.T) {
+// TestManualShowsWhatCommandsPrint runs the calculation commands whose output the manual shows.
+func TestManualShowsWhatCommandsPrint(t *testing.T) {
 	dir := t.TempDir()
 	for name, source := range map[string]string{"osd.json": "osd.json", "crush.bin": "crush.txt", "pg.json": "pg.json"} {
 		data, err := os.ReadFile(filepath.Join("testdata", "placement", source))

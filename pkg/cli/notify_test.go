@@ -77,7 +77,7 @@ case "$*" in
 esac
 `
 
-func TestThePluginAsksTheOperatorForATest(t *testing.T) {
+func TestPluginAsksTheOperatorForATest(t *testing.T) {
 	installFakeKubectl(t)
 	dir, _, _ := strings.Cut(os.Getenv("PATH"), ":")
 	if err := executable.Write(filepath.Join(dir, "kubectl"), []byte(notifyKubectl)); err != nil {

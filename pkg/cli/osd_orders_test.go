@@ -14,7 +14,7 @@ import (
 )
 
 // An agent without coordinators takes orders locally, whatever certificate the user has.
-func TestAnAgentThatIsNotCoordinatedIsOrderedHere(t *testing.T) {
+func TestAgentWithoutCoordinatorsTakesLocalOrders(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(connect.CertsVariable, t.TempDir())
 	p, err := plan.Plan{

@@ -74,7 +74,7 @@ func TestDumpsThatCannotBeUsedAreExplained(t *testing.T) {
 	}
 }
 
-func TestARunningClusterAndItsCompressedDumpsGiveTheSamePlan(t *testing.T) {
+func TestRunningClusterAndItsCompressedDumpsGiveTheSamePlan(t *testing.T) {
 	dumps, dir := exampleDumps(t), t.TempDir()
 	script := fmt.Sprintf("#!/bin/sh\ncase \"$*\" in *'osd dump'*) f=%s;; *getcrushmap*) f=%s;; *) f=%s;; esac\nexec /bin/cat $f\n",
 		savedDump(t, dumps["osdmap"]), savedDump(t, dumps["crush"]), savedDump(t, dumps["pgs"]))
@@ -131,7 +131,7 @@ func TestTypedValuesMeanWhatTheUserMeant(t *testing.T) {
 	}
 }
 
-func TestAChangeSaysWhenItDoesNotFitOrCannotBeChecked(t *testing.T) {
+func TestChangeSaysWhenItDoesNotFitOrCannotBeChecked(t *testing.T) {
 	dumps := exampleDumps(t)
 	plan := func(osds, pgs string, change ...string) (out, said string) {
 		return runArgs(append([]string{

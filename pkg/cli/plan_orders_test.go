@@ -81,7 +81,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 
 // Once coordinators manage a node, local plan commands are refused even while the agent is stopped. Otherwise the agent would run them at
 // its next start.
-func TestNobodyOrdersHereOnceCoordinatorsDo(t *testing.T) {
+func TestLocalOrdersAreRefusedWithCoordinators(t *testing.T) {
 	root, dir := fakeDisks(t, 8, 8), t.TempDir()
 	global := " --images --root " + root + " --data-dir " + dir
 	file := filepath.Join(dir, "new.json")

@@ -59,7 +59,7 @@ func fails(t *testing.T, line, want string) {
 	}
 }
 
-func TestAPlanIsApprovedByAnyNameOfItsDisks(t *testing.T) {
+func TestPlanIsApprovedByAnyNameOfItsDisks(t *testing.T) {
 	for i, token := range []string{"WD-1,WD-2", "WD-2,WD-1", "naa.5000c500a1b2c3d1,WD-2", "0x5000C500A1B2C3D2,naa.5000c500a1b2c3d1"} {
 		m, dir := disktest.New(t), t.TempDir()
 		m.Add(disktest.Disk{Name: "sda", Size: 8 << 30, WWN: "naa.5000c500a1b2c3d1", Serial: "WD-1"})
@@ -158,7 +158,7 @@ func TestPlansAreMadeReadAndRefused(t *testing.T) {
 	fails(t, "plan run "+stale+" --token D1,D2"+global, "is stale")
 }
 
-func TestADiskThatHoldsAnythingIsNotPlannedFor(t *testing.T) {
+func TestPlanRefusesDiskWithContents(t *testing.T) {
 	m, dir := disktest.New(t), t.TempDir()
 	m.Add(disktest.Disk{Name: "sda", Size: 8 << 30, WWN: "D1"})
 	m.Add(disktest.Disk{Name: "sdb", Size: 8 << 30, WWN: "D2", Head: []byte("rows of a database that has the whole disk")})
@@ -176,7 +176,7 @@ func TestADiskThatHoldsAnythingIsNotPlannedFor(t *testing.T) {
 	fails(t, "plan grow media --step add:D1"+global, "is listed twice")
 }
 
-func TestAStackDoesNotHideItsOwnPlans(t *testing.T) {
+func TestStackDoesNotHideItsOwnPlans(t *testing.T) {
 	sys, dir := fakeDisks(t, 8), t.TempDir()
 	data, link := filepath.Join(dir, "holdfast"), filepath.Join(t.TempDir(), "link")
 	if err := os.Symlink(dir, link); err != nil {
@@ -193,7 +193,7 @@ func TestAStackDoesNotHideItsOwnPlans(t *testing.T) {
 	}
 }
 
-func TestAReplacedDiskIsKnownByItsSerialNumber(t *testing.T) {
+func TestReplacedDiskIsKnownByItsSerialNumber(t *testing.T) {
 	m, dir := disktest.New(t), t.TempDir()
 	m.Add(disktest.Disk{Name: "sda", Size: 8 << 30, Serial: "WD-11"})
 	m.Add(disktest.Disk{Name: "sdb", Size: 8 << 30, WWN: "naa.5000", Serial: "WD-12"})
@@ -219,7 +219,7 @@ func TestAReplacedDiskIsKnownByItsSerialNumber(t *testing.T) {
 	}
 }
 
-func TestADeadDiskIsReplacedWhereAllBaysAreTaken(t *testing.T) {
+func TestDeadDiskIsReplacedWhereAllBaysAreTaken(t *testing.T) {
 	dir, dead := t.TempDir(), disktest.New(t)
 	global, created := " --images --data-dir "+dir+" --root ", filepath.Join(dir, "new.json")
 	if _, err := runLine(t, "plan new media --bays 2 --disk D1,D2 --mount /mnt/media --out "+created+global+fakeDisks(t, 8, 8)); err != nil {
@@ -233,7 +233,7 @@ func TestADeadDiskIsReplacedWhereAllBaysAreTaken(t *testing.T) {
 	}
 }
 
-func TestAPlanWithAnOSDIsForTheAgent(t *testing.T) {
+func TestPlanWithAnOSDIsForTheAgent(t *testing.T) {
 	sys, dir := fakeDisks(t, 8, 8), t.TempDir()
 	global := " --images --root " + sys + " --data-dir " + dir
 	created := filepath.Join(dir, "new.json")

@@ -37,7 +37,7 @@ func onTerminal(t *testing.T, typed string, out io.Writer, run func(*cobra.Comma
 	})
 }
 
-func TestAPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
+func TestPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
 	dir := t.TempDir()
 	global, file := " --images --root "+fakeDisks(t, 8, 8)+" --data-dir "+dir, filepath.Join(dir, "new.json")
 	if out, err := runLine(t, "plan new media --disk D1,D2 --mount /mnt/media --out "+file+global); err != nil {
@@ -76,7 +76,7 @@ func TestAPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
 	}
 }
 
-func TestAFileIsReplacedOnlyAfterItsNameIsTyped(t *testing.T) {
+func TestFileIsReplacedOnlyAfterItsNameIsTyped(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := errors.Join(os.WriteFile("a.raw", make([]byte, 1<<20), 0o600), os.WriteFile("b.vdi", []byte("old"), 0o600)); err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestAFileIsReplacedOnlyAfterItsNameIsTyped(t *testing.T) {
 	}
 }
 
-func TestAPlanThatChangedDuringThePromptNeedsAnotherConfirmation(t *testing.T) {
+func TestPlanThatChangedDuringThePromptNeedsAnotherConfirmation(t *testing.T) {
 	with := func(what string, notes ...string) plan.Plan {
 		return plan.Plan{Steps: []plan.Step{{What: what}}, Notes: notes}
 	}

@@ -24,7 +24,7 @@ var storesNoSetting = []string{
 	"volume why-pending", "watchdog", "takeover", "mirror run", "keys clean",
 }
 
-func TestARescueKeepsEachSettingOrListsItAsLost(t *testing.T) {
+func TestRescueKeepsEachSettingOrListsItAsLost(t *testing.T) {
 	var names []string
 	for _, c := range allCommands(t) {
 		name := strings.TrimPrefix(c.CommandPath(), "holdfast ")

@@ -96,7 +96,7 @@ func checkExamples(t *testing.T, c *cobra.Command) {
 	}
 }
 
-func TestTheFirstScreenOfTheHelpHasTheDailyCommands(t *testing.T) {
+func TestFirstScreenOfTheHelpHasTheDailyCommands(t *testing.T) {
 	out, err := runLine(t, "--help")
 	daily, _, found := strings.Cut(out, "\nOccasional")
 	if err != nil || !found || strings.Count(daily, "\n") >= 24 || !strings.Contains(daily, "\n  backup ") {

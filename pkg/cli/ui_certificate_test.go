@@ -33,7 +33,7 @@ func certificateRunner(t *testing.T) func(line string) string {
 	}
 }
 
-func TestACertificateIsOrderedInTwoSteps(t *testing.T) {
+func TestCertificateIsOrderedInTwoSteps(t *testing.T) {
 	ca, run := acmetest.Start(t, false), certificateRunner(t)
 	name := fmt.Sprintf("nas.example.org --acme-directory %s --acme-ca %s --resolver %s --name-server %[3]s ",
 		ca.Settings.Directory, ca.Settings.CAFile, ca.Settings.Resolver)

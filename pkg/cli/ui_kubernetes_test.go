@@ -27,7 +27,7 @@ case "$*" in
 esac
 `
 
-func TestTheWebPageOnKubernetes(t *testing.T) {
+func TestWebPageOnKubernetes(t *testing.T) {
 	dir := t.TempDir()
 	if err := executable.Write(filepath.Join(dir, "kubectl"), []byte(uiKubectl)); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
-func TestWhereTheMapHasAnOSD(t *testing.T) {
+func TestOSDLocationInCRUSHMap(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"public_addrs": {"addrvec": [{"type": "v2", "addr": "10.0.0.7:6800", "nonce": 17}, {"type": "v1", "addr": ` +
 			`"10.0.0.7:6801", "nonce": 17}]}}`: "10.0.0.7",
@@ -26,7 +26,7 @@ func TestWhereTheMapHasAnOSD(t *testing.T) {
 	}
 }
 
-func TestAnOSDGoesOnlyWhereOthersCanHoldItsData(t *testing.T) {
+func TestOSDGoesOnlyWhereOthersCanHoldItsData(t *testing.T) {
 	var m commands.OSDMap
 	text := `{"pools": [{"pool_name": ".mgr", "size": 1}, {"pool_name": "rbd", "size": 3}],
 		"osds": [{"osd": 0, "up": 1, "in": 1}, {"osd": 1, "up": 1, "in": 1}, {"osd": 2, "up": 1, "in": 1}, {"osd": 3, "up": 0, "in": 1}]}`

@@ -35,7 +35,7 @@ func (d draining) Mon(context.Context, map[string]any, []byte) ([]byte, error) {
 	return []byte(`{"pgmap": {}}`), nil
 }
 
-func TestAnOSDIsWaitedForAsLongAsItsDataMoves(t *testing.T) {
+func TestOSDIsWaitedForAsLongAsItsDataMoves(t *testing.T) {
 	for what, c := range map[string]struct {
 		cluster draining
 		want    error

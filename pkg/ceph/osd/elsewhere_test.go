@@ -28,7 +28,7 @@ func (r responses) Mgr(ctx context.Context, command map[string]any, input []byte
 	return r.Mon(ctx, command, input)
 }
 
-func TestAnOSDThatIsUpElsewhereIsNotAdopted(t *testing.T) {
+func TestOSDThatIsUpElsewhereIsNotAdopted(t *testing.T) {
 	n := &Node{Cluster: responses{
 		"osd dump": `{"osds": [{"osd": 3, "uuid": "` + madeUUID + `", "up": 1, "public_addrs": {"addrvec": [{"addr": "192.0.2.8:6800"}]}}]}`,
 	}}
@@ -38,7 +38,7 @@ func TestAnOSDThatIsUpElsewhereIsNotAdopted(t *testing.T) {
 	}
 }
 
-func TestAnAdoptionOnAnotherHostStatesHowMuchDataMoves(t *testing.T) {
+func TestAdoptionOnAnotherHostStatesHowMuchDataMoves(t *testing.T) {
 	cluster := responses{
 		"osd tree": `{"nodes": [{"id": -2, "name": "n1", "children": [0]}, {"id": -3, "name": "n2", "children": [3]},
 			{"id": 0, "crush_weight": 2}, {"id": 3, "crush_weight": 1}]}`,
@@ -53,7 +53,7 @@ func TestAnAdoptionOnAnotherHostStatesHowMuchDataMoves(t *testing.T) {
 	}
 }
 
-func TestAnOSDThatRookHasEncryptedIsNotCalledRemoved(t *testing.T) {
+func TestOSDThatRookHasEncryptedIsNotCalledRemoved(t *testing.T) {
 	label := storage.OSD{FSID: "f", Encrypted: true}
 	_, err := (&Node{FSID: "f"}).ownOSD(storage.Disk{Contents: []storage.Content{{OSD: &label}}})
 	if (Placed{Label: label}).Own("f") || err == nil || strings.Contains(err.Error(), "wipe") {
@@ -61,7 +61,7 @@ func TestAnOSDThatRookHasEncryptedIsNotCalledRemoved(t *testing.T) {
 	}
 }
 
-func TestAnOSDIsNotStartedOnTwoMachines(t *testing.T) {
+func TestOSDIsNotStartedOnTwoMachines(t *testing.T) {
 	here := []net.Addr{
 		&net.IPNet{IP: net.ParseIP("127.0.0.1"), Mask: net.CIDRMask(8, 32)}, &net.IPNet{IP: net.ParseIP("10.0.0.7"), Mask: net.CIDRMask(24, 32)},
 		&net.IPNet{IP: net.ParseIP("fd00::7"), Mask: net.CIDRMask(64, 128)},

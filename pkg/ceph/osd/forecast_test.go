@@ -15,7 +15,7 @@ func (s statistics) Mgr(context.Context, map[string]any, []byte) ([]byte, error)
 
 func (statistics) Mon(context.Context, map[string]any, []byte) ([]byte, error) { return nil, nil }
 
-func TestAnOSDWithoutStatisticsIsNotForecastAsEmpty(t *testing.T) {
+func TestOSDWithoutStatisticsIsNotForecastAsEmpty(t *testing.T) {
 	for response, want := range map[statistics]string{
 		`{"osd_stats": [{"osd": 3, "kb_used_data": 1024}]}`: "1 MiB",
 		`{"osd_stats": [{"osd": 3, "kb_used_data": 0}]}`:    "as long as",

@@ -84,7 +84,7 @@ func volume(t *testing.T, kernel string) (*Node, *world, stack.Volume) {
 	return n, w, stack.Volume{Group: "hf-bulk", Name: "data", OSD: &stack.OSD{UUID: madeUUID}}
 }
 
-func TestAnOSDGrowsOnTheDeviceThatIsItsNow(t *testing.T) {
+func TestOSDGrowsOnItsCurrentDevice(t *testing.T) {
 	n, w, v := volume(t, "dm-3") // before the boot it was dm-0
 	g := Growth{ID: 7, UUID: madeUUID, Disk: VolumeDisk(v)}
 	if err := n.growth().expand(t.Context(), g); err != nil || len(w.opened) != 1 || filepath.Base(w.opened[0]) != "dm-3" {
@@ -105,7 +105,7 @@ func TestAnOSDGrowsOnTheDeviceThatIsItsNow(t *testing.T) {
 	}
 }
 
-func TestAnOSDIsInterruptedOnlyAfterTheManagerResponded(t *testing.T) {
+func TestOSDIsInterruptedOnlyAfterTheManagerResponded(t *testing.T) {
 	n, w, _ := volume(t, "dm-0")
 	n.Wait = 10 * time.Millisecond
 	w.answers["osd dump"] = `{"osds": [{"osd": 7, "up": 1, "uuid": "` + madeUUID + `"}]}`
@@ -125,7 +125,7 @@ func TestAnOSDIsInterruptedOnlyAfterTheManagerResponded(t *testing.T) {
 	}
 }
 
-func TestAStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {
+func TestStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {
 	n, w, v := volume(t, "dm-0")
 	for _, c := range []struct{ uuid, dump, want string }{
 		{madeUUID, w.answers["osd dump"], "osd.7"},
@@ -141,7 +141,7 @@ func TestAStackGrowsTheOSDThatIsOnItsVolume(t *testing.T) {
 	}
 }
 
-func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
+func TestWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 	dead := fault.New(fault.Unavailable, "no active mgr")
 	for _, previous := range []error{dead, nil} {
 		synctest.Test(t, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestAWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 	}
 }
 
-func TestAWaitWhoseOnlyCallHangsReportsThatCall(t *testing.T) {
+func TestWaitWhoseOnlyCallHangsReportsThatCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung := errors.New(`manager command "osd ok-to-stop"`)
 		err := (&Node{Wait: time.Minute}).awaitThroughOutage(t.Context(), "consent", func(ctx context.Context) (bool, error) {

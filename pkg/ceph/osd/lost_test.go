@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 )
 
-func TestAnOSDIsLostOnlyIfAllDisksRespondAndNoneContainsIt(t *testing.T) {
+func TestOSDIsLostOnlyIfAllDisksRespondAndNoneContainsIt(t *testing.T) {
 	n, _, _ := volume(t, "dm-3")
 	present, missing := Removal{ID: 7, UUID: madeUUID}, Removal{ID: 8, UUID: "11111111-2222-4333-8444-666666666666"}
 	if err := n.removal().checkStillLost(t.Context(), present); !errors.Is(err, fault.Precondition) {

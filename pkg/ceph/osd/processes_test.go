@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 }
 
 // A container on the same machine may run an OSD with the same id and the same directory name.
-func TestAnOSDOfAContainerIsNotStopped(t *testing.T) {
+func TestOSDOfAContainerIsNotStopped(t *testing.T) {
 	p := Processes{config.Paths{Dir: t.TempDir()}}
 	program, err := os.Executable()
 	if err != nil {

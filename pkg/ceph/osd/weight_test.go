@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
-func TestAReplacementGetsTheWeightOfItsSize(t *testing.T) {
+func TestReplacementGetsTheWeightOfItsSize(t *testing.T) {
 	const tib = storage.TiB
 	for name, test := range map[string]struct {
 		weight            float64
@@ -31,7 +31,7 @@ func TestAReplacementGetsTheWeightOfItsSize(t *testing.T) {
 	}
 }
 
-func TestTheWeightOfAReplacementIsSetBeforeItStarts(t *testing.T) {
+func TestWeightOfAReplacementIsSetBeforeItStarts(t *testing.T) {
 	steps, err := (&Node{}).Prepare(Request{UUID: madeUUID, Disk: "d", Replace: new(7), Weight: 2})
 	at := func(kind string) int { return slices.IndexFunc(steps, func(s Step) bool { return s.Kind == kind }) }
 	if err != nil || at(kindWeight) < at("osd-register") || at(kindWeight) > at("osd-activate") {

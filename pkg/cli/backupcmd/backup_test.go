@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestTheKeysForS3AreFoundInUsualFiles(t *testing.T) {
+func TestKeysForS3AreFoundInUsualFiles(t *testing.T) {
 	for name, text := range map[string]string{
 		"environment file":   "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=a/b+c=\n",
 		"from Windows":       "AWS_ACCESS_KEY_ID=\"id\"\r\n# AWS_ACCESS_KEY_ID=old\r\nAWS_SECRET_ACCESS_KEY='a/b+c='\r\n",
@@ -24,7 +24,7 @@ func TestTheKeysForS3AreFoundInUsualFiles(t *testing.T) {
 	}
 }
 
-func TestTheLoginForARESTServerIsFoundInUsualFiles(t *testing.T) {
+func TestLoginForARESTServerIsFoundInUsualFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"RESTIC_REST_USERNAME=a\nRESTIC_REST_PASSWORD=b=#' c\n":                "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD=b=#' c]",
 		"export RESTIC_REST_USERNAME = \"a\"\r\nRESTIC_REST_PASSWORD=' b'\r\n": "[RESTIC_REST_USERNAME=a RESTIC_REST_PASSWORD= b]",
@@ -42,7 +42,7 @@ func TestTheLoginForARESTServerIsFoundInUsualFiles(t *testing.T) {
 	}
 }
 
-func TestARestoreTimeIncludesItsWholeDayOrMinute(t *testing.T) {
+func TestRestoreTimeIncludesItsWholeDayOrMinute(t *testing.T) {
 	for text, want := range map[string]string{
 		"2027-01-05": "2027-01-05 14:59:59", "2027-01-05 14:30": "2027-01-05 05:30:59", "2027-01-05 14:30:07": "2027-01-05 05:30:07",
 		"2027-01-05T14:30:07Z": "2027-01-05 14:30:07", "yesterday": "0001-01-01 00:00:00",

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAWeightForAnUnknownOSDIsReported(t *testing.T) {
+func TestWeightForAnUnknownOSDIsReported(t *testing.T) {
 	var stderr strings.Builder
 	_, err := crushMapOptions{file: "../../placement/crush/testdata/small.bin", weights: []string{"0=0.5", "999=0"}}.mapper(&stderr)
 	if got := stderr.String(); err != nil || strings.Count(got, "warning") != 1 || !strings.Contains(got, "osd.999") {

@@ -29,7 +29,7 @@ func TestSettingAnOptionThatHoldfastOverridesGivesAWarning(t *testing.T) {
 	}
 }
 
-func TestTheWarningKnowsAllOptionsOfAttachers(t *testing.T) {
+func TestConfigWarningCoversAllAttachOptions(t *testing.T) {
 	source, err := os.ReadFile("../../../csi/attach/attachd/helpers.go")
 	options := regexp.MustCompile(`(?:"|\\n)((?:[a-z]+ ){2,})= (?:%d|[0-9]+|true|false)`).FindAllStringSubmatch(string(source), -1)
 	if err != nil || len(options) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
-func TestOnlySkippedModulesAreForced(t *testing.T) {
+func TestModulesAreForcedOnlyIfSkipped(t *testing.T) {
 	dir := t.TempDir()
 	installed := fstest.MapFS{"stats/module.py": {}, "own/module.py": {}, "alerts/module.py": {}, "influx/module.py": {}}
 	if err := os.CopyFS(dir, installed); err != nil {

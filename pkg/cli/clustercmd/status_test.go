@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
-func TestAHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
+func TestHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	dir, err := os.MkdirTemp("", "hf") // short, for the socket
 	if err != nil {
 		t.Fatal(err)

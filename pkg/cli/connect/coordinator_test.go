@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 )
 
-func TestAPersonIsRemindedOfTheCertificate(t *testing.T) {
+func TestUserCertificateExpiryIsReported(t *testing.T) {
 	now, id := time.Now(), pki.Identity{Role: pki.Admin, Name: "uma"}
 	for want, left := range map[string]time.Duration{"": pki.Soon, "certificate expires (": time.Hour, "certificate has expired (": 0} {
 		got := certExpiryWarning("/etc/holdfast/admin", id, now.Add(left), now)

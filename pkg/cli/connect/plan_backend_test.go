@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func TestWhereThePersonsCertificateIs(t *testing.T) {
+func TestUserCertificateLocation(t *testing.T) {
 	dir := t.TempDir()
 	own := filepath.Join(dir, "coordinator", "admin")
 	look := func(args ...string) (string, bool, bool) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestWhoLacksRightsIsToldToUseSudo(t *testing.T) {
+func TestPermissionErrorAdvisesSudo(t *testing.T) {
 	denied := fmt.Errorf("ask the supervisor: %w", syscall.EACCES)
 	if err := withSudo(denied, 1000); err == nil || !strings.HasPrefix(err.Error(), "this command requires root: run it with sudo") ||
 		!errors.Is(err, syscall.EACCES) {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 )
 
-func TestTheTableHasReasonsLast(t *testing.T) {
+func TestTableHasReasonsLast(t *testing.T) {
 	disks := []storage.Disk{
 		{ID: "naa.1", Name: "sdb", Size: 4e12, Rotational: true, Vendor: "ATA", Model: "WD40"},
 		{ID: "naa.2", Name: "sda", Size: 1e12, Reasons: []storage.Reason{

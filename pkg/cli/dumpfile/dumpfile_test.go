@@ -44,7 +44,7 @@ func TestEveryFormGivesTheSameText(t *testing.T) {
 	}
 }
 
-func TestALargeDumpIsRefusedUnread(t *testing.T) {
+func TestLargeDumpIsRefusedUnread(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pg.json")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)

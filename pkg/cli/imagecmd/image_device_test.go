@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 )
 
-func TestADiskThatSharesItsSerialNumberIsFoundByItsBay(t *testing.T) {
+func TestDiskThatSharesItsSerialNumberIsFoundByItsBay(t *testing.T) {
 	m := disktest.New(t)
 	for lun, name := range []string{"sda", "sdb"} {
 		m.Add(disktest.Disk{Name: name, Size: 1e9, Serial: "0123",

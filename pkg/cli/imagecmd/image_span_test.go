@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 )
 
-func TestTheSpansOfAnImageAreThoseOfItsExtents(t *testing.T) {
+func TestSpansOfAnImageAreThoseOfItsExtents(t *testing.T) {
 	requests := 0
 	d := &rbdDisk{size: 100, extents: func(off, _ int64) ([]volumeapi.ImageExtent, error) {
 		requests++

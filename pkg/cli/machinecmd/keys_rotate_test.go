@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
-func TestARotationFailsIfAVolumeStaysUnmounted(t *testing.T) {
+func TestRotationFailsIfAVolumeStaysUnmounted(t *testing.T) {
 	var out strings.Builder
 	var result rotationResult
 	cmd := &cobra.Command{Use: "holdfast"}

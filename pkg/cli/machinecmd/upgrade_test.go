@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
-func TestADryRunOfAnUpgradeListsItsStepsInOrder(t *testing.T) {
+func TestDryRunOfAnUpgradeListsItsStepsInOrder(t *testing.T) {
 	var out strings.Builder
 	printUpgrade(&out, machineapi.UpgradeStep{
 		Ceph: "20.2.4", Pending: []string{"mon.a on m1", "osd.0 on m1"}, Finalizes: true, NewKeys: []string{"osd.0 on m1"},

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTheWatchdogPausesLongerAfterEachStartUntilAUserIntervenes(t *testing.T) {
+func TestWatchdogPausesLongerAfterEachStartUntilAUserIntervenes(t *testing.T) {
 	var w watchdog
 	now := time.Now()
 	check := func(needed, listening bool) bool {

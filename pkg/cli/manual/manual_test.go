@@ -43,7 +43,7 @@ func run(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
-func TestAPageHasTheSummaryThenTheDetailsThenTheFlags(t *testing.T) {
+func TestPageHasTheSummaryThenTheDetailsThenTheFlags(t *testing.T) {
 	out, err := run(t, "thing", "cut", "--help")
 	want := `Cut a thing
 
@@ -73,7 +73,7 @@ Flags shared by these commands:
 	}
 }
 
-func TestWhatDoesNotExistIsNamed(t *testing.T) {
+func TestUnknownNamesAreReported(t *testing.T) {
 	for args, want := range map[string]string{
 		"thin":                `tool has no command "thin"; did you mean thing?`,
 		"thing zap --depth 3": "tool thing has no command \"zap\": `tool thing --help` lists its commands",

@@ -6,7 +6,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 )
 
-func TestAPlanThatIsOverSaysHowItEnded(t *testing.T) {
+func TestFinishedPlanShowsItsResult(t *testing.T) {
 	status := executor.Status{Phase: executor.Running, Step: 1, Steps: 5, What: "wave", Forecast: 600}
 	for want, v := range map[string]planView{
 		"superseded by plan B (osd.3 is out): holdfast plan watch B": {

@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 )
 
-func TestAnSMRDiskGetsAWarningOnlyInAParityArray(t *testing.T) {
+func TestSMRDiskGetsAWarningOnlyInAParityArray(t *testing.T) {
 	m := disktest.New(t)
 	m.Add(disktest.Disk{Name: "sda", Size: 4e12, Serial: "A", Model: "WDC WD40EFAX-68J"})
 	m.Add(disktest.Disk{Name: "sdb", Size: 4e12, Serial: "B", Model: "WDC WD40EFRX-68N"})

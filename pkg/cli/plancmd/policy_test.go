@@ -88,7 +88,7 @@ func TestPoliciesThatCannotBeAreRefused(t *testing.T) {
 	}
 }
 
-func TestAPolicyMayMergeAnotherAndNameABucketTypeOfItsOwn(t *testing.T) {
+func TestPolicyMayMergeAnotherAndNameABucketTypeOfItsOwn(t *testing.T) {
 	all, err := readPolicies([]byte("pools:\r\n  a: &a {failure_domain: shelf, size: 2}\r\n  b: {<<: *a, size: 3}\r\n"), "shelf")
 	if err != nil || all["pool b"].Domain != "shelf" || all["pool b"].Size != 3 {
 		t.Errorf("%+v, %v", all["pool b"], err)

@@ -40,7 +40,7 @@ func TestListsOfDisksAreReadAsMeantOrRefused(t *testing.T) {
 	}
 }
 
-func TestOneSizeIsReadAsMeantOrRefused(t *testing.T) {
+func TestSizeIsReadAsMeantOrRefused(t *testing.T) {
 	for text, want := range map[string]storage.Bytes{
 		"4,000GB": 4e12, "1,5TB": 15e11, "0,500GB": 5e8, "1,048,576": storage.MiB, "10GiB,": 10 * storage.GiB, "0": 0, "150B": 150, "3.6T": 36e11,
 	} {
@@ -73,7 +73,7 @@ func FuzzSizes(f *testing.F) {
 	})
 }
 
-func TestAPointThatMaySeparateThousandsGetsANote(t *testing.T) {
+func TestPointThatMaySeparateThousandsGetsANote(t *testing.T) {
 	if _, notes, err := Disks("4.000GB,3.638TB"); err != nil || len(notes) != 1 || !strings.Contains(notes[0], "write 4000GB") {
 		t.Errorf("%q, %v", notes, err)
 	}

@@ -43,7 +43,7 @@ func TestPersistentVolumesOfCephCSIAreRewritten(t *testing.T) {
 	}
 }
 
-func TestOnePersistentVolumeIsTakenAndAnythingElseIsNot(t *testing.T) {
+func TestAdoptionAcceptsExactlyOnePersistentVolume(t *testing.T) {
 	one := `{"kind":"PersistentVolume","metadata":{"name":"a"},"spec":{"csi":{"driver":"rook-ceph.cephfs.csi.ceph.com",
 		"volumeHandle":"0001-0004-ceph-0000000000000016-7957e938-405a-11eb-bfd0-0050563001a1"}}}`
 	converted, passed, err := adoptManifests([]byte(one), "x")

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
-func TestAVolumeThatIsThereIsNotMadeAnew(t *testing.T) {
+func TestManifestDoesNotRecreateExistingVolume(t *testing.T) {
 	now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
 	existing := &volumeapi.Record{Name: "data", Bytes: storage.GiB, Created: now.Add(-73 * time.Hour)}
 	for name, c := range map[string]struct {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
-func TestAChangeNamesTheKubernetesSecretAlsoWithoutVolumes(t *testing.T) {
+func TestChangeNamesTheKubernetesSecretAlsoWithoutVolumes(t *testing.T) {
 	if message := passphraseChangeText("/d", 0); !strings.Contains(message, "kubectl apply -f /d/csi/kubernetes.yaml # if Kubernetes uses") {
 		t.Error(message)
 	}

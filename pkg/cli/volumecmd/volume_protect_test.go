@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
-func TestADryRunWarnsOfWhatARuleWouldDelete(t *testing.T) {
+func TestDryRunWarnsOfWhatARuleWouldDelete(t *testing.T) {
 	for _, c := range []struct {
 		surplus    *statusapi.Surplus
 		appendOnly bool

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
-func TestTheTokenOfATakeDoesNotApplyToAnotherAttachment(t *testing.T) {
+func TestTokenOfATakeDoesNotApplyToAnotherAttachment(t *testing.T) {
 	seen := volumeapi.Node{ID: "hf1:m1", Since: time.Unix(100, 0)}
 	later, other := volumeapi.Node{ID: seen.ID, Since: time.Unix(200, 0)}, volumeapi.Node{ID: "hf1:m2", Since: seen.Since}
 	for _, holders := range [][]volumeapi.Node{nil, {later}, {other}, {seen, other}} {

@@ -62,7 +62,7 @@ func TestRestoreChoiceInDoubt(t *testing.T) {
 	}
 }
 
-func TestARestoreKeepsTheTargetOfTheSchedule(t *testing.T) {
+func TestRestoreKeepsTheTargetOfTheSchedule(t *testing.T) {
 	on := func(name string, scheduled bool, rule backup.RuleTarget) backupapi.Backup {
 		return backupapi.Backup{Target: name, Backup: backup.Backup{Scheduled: scheduled, Volume: backup.Volume{Target: rule}}}
 	}

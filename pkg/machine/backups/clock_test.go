@@ -48,8 +48,8 @@ func takeOver(t *testing.T, now *time.Time) *Service {
 	})
 }
 
-// TestTheClockJumps follows a schedule on a real cluster through missed days and a clock that is wrong by years.
-func TestTheClockJumps(t *testing.T) {
+// TestClockJumps follows a schedule on a real cluster through missed days and a clock that is wrong by years.
+func TestClockJumps(t *testing.T) {
 	tier.Long(t)
 	now := noon
 	s, ctx := takeOver(t, &now), t.Context()
@@ -130,9 +130,9 @@ func checkTargetAddedAgain(ctx context.Context, t *testing.T, x *session) error 
 	return errors.Join(found, stopped, removed, added, stored)
 }
 
-// TestWhatARecoveryNeedsDoesNotExpire has a rule that keeps one day. On the second day, the target is damaged, and a rollback is
+// TestBackupsForRecoveryDoNotExpire has a rule that keeps one day. On the second day, the target is damaged, and a rollback is
 // unfinished.
-func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
+func TestBackupsForRecoveryDoNotExpire(t *testing.T) {
 	tier.Long(t)
 	now := noon
 	s := takeOver(t, &now)
@@ -179,8 +179,8 @@ func TestWhatARecoveryNeedsDoesNotExpire(t *testing.T) {
 	})
 }
 
-// TestAScheduledBackupOfAWipedVolumeRaisesACode also follows a rule with a time of day.
-func TestAScheduledBackupOfAWipedVolumeRaisesACode(t *testing.T) {
+// TestScheduledBackupOfAWipedVolumeRaisesACode also follows a rule with a time of day.
+func TestScheduledBackupOfAWipedVolumeRaisesACode(t *testing.T) {
 	tier.Long(t)
 	now, dir := noon, filepath.Join(t.TempDir(), "data")
 	s := takeOver(t, &now)
@@ -230,7 +230,7 @@ func setRollback(ctx context.Context, x *session, rollback *record.Rollback) err
 }
 
 // The CLI checks this too, but another machine can attach the volume after that check.
-func TestTheControllerRefusesToRollBackAnAttachedVolume(t *testing.T) {
+func TestControllerRefusesToRollBackAnAttachedVolume(t *testing.T) {
 	tier.Long(t)
 	err := takeOver(t, new(noon)).withSession(t.Context(), func(ctx context.Context, x *session) error {
 		v, created := x.csi.Create(ctx, csiclient.Request{Name: "data", Driver: storage.RBD, Block: true, Bytes: 8 * storage.MiB})

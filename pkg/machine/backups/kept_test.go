@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/changes"
 )
 
-func TestAKeptSnapshotIsReleasedWhenItIsUselessOrInTheWay(t *testing.T) {
+func TestKeptSnapshotIsReleasedWhenItIsUselessOrInTheWay(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	same := &volumeapi.Record{ID: "v"}
 	for name, c := range map[string]struct {

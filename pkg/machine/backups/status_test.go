@@ -87,7 +87,7 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 	}
 }
 
-func TestAFailedBackupIsRetriedAfterAPause(t *testing.T) {
+func TestFailedBackupIsRetriedAfterAPause(t *testing.T) {
 	v := daily(history{Last: noon.Add(-time.Hour), Error: "full", Failed: noon}).volumes[0]
 	for after, want := range map[time.Duration]bool{time.Minute: false, retryAfter: true, -24 * time.Hour: true} {
 		if v.backupDue("usb", noon.Add(after)) != want {
@@ -107,7 +107,7 @@ func TestUnopenedTargetRetry(t *testing.T) {
 	}
 }
 
-func TestANewVolumeInheritsNothing(t *testing.T) {
+func TestNewVolumeInheritsNothing(t *testing.T) {
 	v := daily(history{Last: noon}).volumes[0]
 	v.ID = lineageOf(&volumeapi.Record{ID: "first", Created: noon})
 	if err := v.claim(&volumeapi.Record{ID: "rolled back", Created: noon}); err != nil || v.Backups.IsZero() {
@@ -131,7 +131,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestATargetIsOnTheSystemDiskIfItsLastBackupWas(t *testing.T) {
+func TestTargetIsOnTheSystemDiskIfItsLastBackupWas(t *testing.T) {
 	v := daily(history{})
 	v.states["usb"] = (targetState{OnSystemDisk: true})
 	if !v.publicTargets()[0].OnSystemDisk {

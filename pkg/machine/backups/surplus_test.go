@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
-// These checks are steps of TestTheClockJumps. The volume has the rule daily=2, and snapshots and backups of yesterday and today.
+// These checks are steps of TestClockJumps. The volume has the rule daily=2, and snapshots and backups of yesterday and today.
 
 func expectSurplus(ctx context.Context, t *testing.T, x *session, request backupapi.ProtectRequest, want string) {
 	t.Helper()
@@ -102,7 +102,7 @@ func checkSurplusAfterADeletion(ctx context.Context, t *testing.T, x *session) e
 	return err
 }
 
-func TestADeletedSnapshotDoesNotBringTheNextRunForward(t *testing.T) {
+func TestDeletedSnapshotDoesNotBringTheNextRunForward(t *testing.T) {
 	sunday := time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC)
 	v := volumeState{Snapshots: retention.Rule{Daily: 2, Weekly: 2}, Taken: []scheduledSnapshot{
 		{ID: "last week", Time: sunday.AddDate(0, 0, -7)}, {ID: "Saturday", Time: sunday.AddDate(0, 0, -1)}, {ID: "deleted", Time: sunday},
@@ -112,7 +112,7 @@ func TestADeletedSnapshotDoesNotBringTheNextRunForward(t *testing.T) {
 	}
 }
 
-func TestAShorterRuleListsAllThatItDrops(t *testing.T) {
+func TestShorterRuleListsAllThatItDrops(t *testing.T) {
 	var year []scheduledSnapshot
 	for month := 11; month >= 0; month-- {
 		year = append(year, scheduledSnapshot{Name: fmt.Sprint(month), Time: noon.AddDate(0, -month, -1)})

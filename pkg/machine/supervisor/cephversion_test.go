@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
-func TestAClusterOfAReleaseToComeIsNotOpenedByAnOlderOne(t *testing.T) {
+func TestClusterOfNewerReleaseIsRefused(t *testing.T) {
 	s := supervisorOf(t.TempDir(), &installation.State{})
 	mon := config.Ref{Kind: config.Mon, ID: "a"}
 	s.in.Config.Monitors = []config.Monitor{{Ref: mon}}

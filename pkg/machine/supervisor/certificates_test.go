@@ -22,7 +22,7 @@ func writeCertificate(t *testing.T, file string, left time.Duration) {
 	}
 }
 
-func TestTheExpiryOfTheUsersCertificateIsReported(t *testing.T) {
+func TestExpiryOfTheUsersCertificateIsReported(t *testing.T) {
 	s, file := supervisorOf(t.TempDir(), &installation.State{}), filepath.Join(t.TempDir(), "tls.pem")
 	if checks := s.certificateChecks(time.Now()); checks != nil {
 		t.Fatalf("without a certificate: %v", checks)

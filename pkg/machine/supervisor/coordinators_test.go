@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
-func TestAHostMayHaveTheCoordinatorsName(t *testing.T) {
+func TestHostMayHaveTheCoordinatorsName(t *testing.T) {
 	s := supervisorOf(t.TempDir(), &installation.State{NodeName: "coordinator"})
 	if err := s.issuer.Certify(time.Now()); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestCertificatesAreRenewedBeforeTheyExpireAndAfterAWrongClock(t *testing.T)
 }
 
 // The other machines know a member by its key.
-func TestAMemberRenewsItsCertificatesForTheSameKey(t *testing.T) {
+func TestMemberRenewsItsCertificatesForTheSameKey(t *testing.T) {
 	s, start := supervisorOf(t.TempDir(), &installation.State{NodeName: "m1"}), time.Now().Truncate(time.Second)
 	if err := s.issuer.Certify(start); err != nil { // creates the CA
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
-func TestTheNextUpTakesBackWhatIsThereStill(t *testing.T) {
+func TestUpTakesBackOSDsThatStillExist(t *testing.T) {
 	dir := t.TempDir()
 	s := supervisorOf(dir, &installation.State{OSDs: []installation.OSDState{
 		{ID: 0, UUID: "grown", HandedOver: true}, {ID: 1, UUID: "replaced", HandedOver: true}, {ID: 2, UUID: "removed", HandedOver: true},

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
 )
 
-func TestAProcessIsHungAfterTwoMissedPingsUntilItRespondsOrIsReplaced(t *testing.T) {
+func TestProcessIsHungAfterTwoMissedPingsUntilItRespondsOrIsReplaced(t *testing.T) {
 	var h hangWatch
 	agent, restarted := statusapi.Daemon{Name: child.Agent, PID: 7}, statusapi.Daemon{Name: child.Agent, PID: 8}
 	for i, step := range []struct {

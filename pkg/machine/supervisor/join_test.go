@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
 
-func TestHowManyMachinesMayFail(t *testing.T) {
+func TestMachineFailureTolerance(t *testing.T) {
 	threeCopies := admin.HostTolerance{Known: true, Data: 2, Writes: 1}
 	for _, c := range []struct {
 		monitors []string // their machines

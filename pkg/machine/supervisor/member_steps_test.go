@@ -37,7 +37,7 @@ func TestMkfsIsRepeatedOnlyAfterALostQuorum(t *testing.T) {
 	}
 }
 
-func TestAMemberWithoutAMonitorRefusesAnotherRelease(t *testing.T) {
+func TestMemberWithoutAMonitorRefusesAnotherRelease(t *testing.T) {
 	dir := t.TempDir()
 	s := supervisorOf(dir, &installation.State{})
 	s.in.Config.Ceph = config.Version{Major: 16, Minor: 2, Patch: 15}

@@ -46,7 +46,7 @@ func TestOnlyAStuckStartIsObserved(t *testing.T) {
 	}
 }
 
-func TestAFailingDiskOfTheAgentIsAnnounced(t *testing.T) {
+func TestFailingDiskOfTheAgentIsAnnounced(t *testing.T) {
 	c, hook := newQuietScene(t), notifytest.Receiver(t)
 	c.sight.Health = map[storage.DiskID]smart.Health{"D1": {State: smart.Failing, Concerns: []string{"8 unreadable sectors"}}}
 	listener, err := server.ListenUnix(t.Context(), agentapi.Socket(c.s.in.Dir))

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
-func TestAStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
+func TestStartupReportsTheVolumesThatAreNotMountedYet(t *testing.T) {
 	c := newScene(t)
 	c.s.life.Phase = statusapi.StateStarting
 	checks := func() []health.Check {

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
-func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
+func TestIdleClusterCountsManyVolumesLessOften(t *testing.T) {
 	now := time.Now()
 	for volumes, pause := range map[int]time.Duration{0: installation.CountInterval, 300: installation.CountInterval, 10000: 5 * time.Minute} {
 		tally := volumeTally{volumes: uncounted}
@@ -22,7 +22,7 @@ func TestAnIdleClusterCountsManyVolumesLessOften(t *testing.T) {
 	}
 }
 
-func TestTheNumberOfVolumesSurvivesACountThatTimesOut(t *testing.T) {
+func TestNumberOfVolumesSurvivesACountThatTimesOut(t *testing.T) {
 	start, some := time.Now(), statusapi.Volumes{RBD: 10000}
 	for name, c := range map[string]struct {
 		last, want statusapi.Volumes

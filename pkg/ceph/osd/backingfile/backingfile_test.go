@@ -73,7 +73,7 @@ func wantRestored(t *testing.T, path string, result Result) {
 	}
 }
 
-func TestALinkToTheMovedFileIsAccepted(t *testing.T) {
+func TestLinkToTheMovedFileIsAccepted(t *testing.T) {
 	osd, path := startOSD(t)
 	must(t, os.Rename(path, path+".moved"), os.Symlink(path+".moved", path))
 	if got := find(t, osd, path); got != nil {
@@ -81,7 +81,7 @@ func TestALinkToTheMovedFileIsAccepted(t *testing.T) {
 	}
 }
 
-func TestAProcessThatHasExitedUsesNoFile(t *testing.T) {
+func TestProcessThatHasExitedUsesNoFile(t *testing.T) {
 	osd, path := startOSD(t)
 	must(t, osd.Process.Kill())
 	_ = osd.Wait()
@@ -90,7 +90,7 @@ func TestAProcessThatHasExitedUsesNoFile(t *testing.T) {
 	}
 }
 
-func TestAMovedFileIsRenamedAndItsCopyKept(t *testing.T) {
+func TestMovedFileIsRenamedAndItsCopyKept(t *testing.T) {
 	osd, path := startOSD(t)
 	must(t, os.Rename(path, path+".moved"), os.WriteFile(path, []byte("old"), 0o600))
 	if uses, err := Uses(osd.Process.Pid, path); uses || err != nil {
@@ -124,7 +124,7 @@ func startReplacedOSD(t *testing.T) (osd *exec.Cmd, path string) {
 	return osd, path
 }
 
-func TestAFailedCopyLeavesTheOSDRunning(t *testing.T) {
+func TestFailedCopyLeavesTheOSDRunning(t *testing.T) {
 	osd, path := startReplacedOSD(t)
 	full := hookedRunner{before: func(c command.Cmd) error {
 		return errors.Join(os.WriteFile(c.Args[len(c.Args)-1], nil, 0o600), unix.ENOSPC)
@@ -140,7 +140,7 @@ func TestAFailedCopyLeavesTheOSDRunning(t *testing.T) {
 	wantContent(t, result.Outdated[0], "old")
 }
 
-func TestAnOSDThatDiesDuringTheCopyFindsNoOutdatedFile(t *testing.T) {
+func TestOSDThatDiesDuringTheCopyFindsNoOutdatedFile(t *testing.T) {
 	osd, path := startReplacedOSD(t)
 	dying := hookedRunner{before: func(command.Cmd) error {
 		must(t, osd.Process.Kill())
@@ -181,7 +181,7 @@ func TestRestoreCanBeRepeatedAfterEachStep(t *testing.T) {
 	}
 }
 
-func TestACopyDuringWhichTheOSDRanIsDiscarded(t *testing.T) {
+func TestCopyDuringWhichTheOSDRanIsDiscarded(t *testing.T) {
 	osd, path := startReplacedOSD(t)
 	resuming := hookedRunner{before: func(command.Cmd) error { return osd.Process.Signal(unix.SIGCONT) }}
 	result, err := find(t, osd, path).Restore(t.Context(), resuming, path)
@@ -190,7 +190,7 @@ func TestACopyDuringWhichTheOSDRanIsDiscarded(t *testing.T) {
 	}
 }
 
-func TestAFileThatAppearsDuringTheCopyIsNotReplaced(t *testing.T) {
+func TestFileThatAppearsDuringTheCopyIsNotReplaced(t *testing.T) {
 	osd, path := startReplacedOSD(t)
 	user := hookedRunner{before: func(command.Cmd) error { return os.WriteFile(path, []byte("other"), 0o600) }}
 	result, err := find(t, osd, path).Restore(t.Context(), user, path)
@@ -201,7 +201,7 @@ func TestAFileThatAppearsDuringTheCopyIsNotReplaced(t *testing.T) {
 	wantContent(t, result.Stranded, "live")
 }
 
-func TestALinkToSomethingOtherThanAFileIsRefused(t *testing.T) {
+func TestLinkToSomethingOtherThanAFileIsRefused(t *testing.T) {
 	osd, path := startOSD(t)
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	must(t, unix.Mkfifo(pipe, 0o600), os.Remove(path), os.Symlink(pipe, path))
@@ -214,7 +214,7 @@ func TestALinkToSomethingOtherThanAFileIsRefused(t *testing.T) {
 	}
 }
 
-func TestASecondRunChangesNothing(t *testing.T) {
+func TestSecondRunChangesNothing(t *testing.T) {
 	osd, path := startOSD(t)
 	must(t, os.Rename(path, path+".moved"))
 	stray := find(t, osd, path)

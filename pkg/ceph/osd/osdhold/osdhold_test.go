@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestADamagedMarkStillKeepsTheOSDStopped(t *testing.T) {
+func TestDamagedMarkStillKeepsTheOSDStopped(t *testing.T) {
 	dir, want := filepath.Join(t.TempDir(), "osd.1"), Hold{State: Diverged, Detail: "why"}
 	if _, held := Read(dir); held {
 		t.Error("an OSD without a directory is held")

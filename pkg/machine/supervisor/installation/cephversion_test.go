@@ -18,7 +18,7 @@ func (s says) Run(context.Context, command.Cmd) (command.Result, error) {
 	return command.Result{Stdout: []byte(s)}, nil
 }
 
-func TestACephThatIsTooOldIsRefusedFirst(t *testing.T) {
+func TestCephThatIsTooOldIsRefusedFirst(t *testing.T) {
 	if _, err := RunnableCeph(t.Context(),
 		says("ceph version 14.2.21 (5ef401921d7a88aea18ec7558f7f9374ebd8f5a6) nautilus (stable)")); !errors.Is(err, fault.Precondition) ||
 		!strings.Contains(err.Error(), "Ceph 14.2.21 is installed, but") {

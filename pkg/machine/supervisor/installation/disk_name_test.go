@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
-func TestADiskKeepsThePathThatItsOSDHas(t *testing.T) {
+func TestDiskKeepsThePathThatItsOSDHas(t *testing.T) {
 	dir := t.TempDir()
 	device := filepath.Join(dir, "sda")
 	if err := os.WriteFile(device, nil, 0o600); err != nil {
@@ -28,7 +28,7 @@ func TestADiskKeepsThePathThatItsOSDHas(t *testing.T) {
 	}
 }
 
-func TestADiskIsNamedByWhatItIsOrWhereItIs(t *testing.T) {
+func TestDiskIsNamedByIDOrPath(t *testing.T) {
 	given := []string{"/dev/disk/by-id/there-is-none", "/dev/disk/by-path/there-is-none"}
 	if got, err := Resolve(t.Context(), given, nil); err != nil || len(got) != 2 || got[0] != given[0] || got[1] != given[1] {
 		t.Errorf("%v, %v", got, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
 )
 
-func TestAStoppedClusterIsNotResumed(t *testing.T) {
+func TestStoppedClusterIsNotResumed(t *testing.T) {
 	o := Options{DataDir: t.TempDir(), Resume: true}
 	if err := errors.Join(os.Mkdir(filepath.Join(o.DataDir, "run"), 0o755), datadir.RecordDuty(o.DataDir, false), o.CheckResumable(),
 		datadir.EndDuty(o.DataDir)); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
-func TestANewClusterAvoidsThePortsOfAStoppedOne(t *testing.T) {
+func TestNewClusterAvoidsThePortsOfAStoppedOne(t *testing.T) {
 	list, dir := clusterList(filepath.Join(t.TempDir(), "clusters")), t.TempDir()
 	stopped, err := NewClusterState(Options{DataDir: dir, OSDs: 32})
 	if err != nil {
@@ -31,7 +31,7 @@ func TestANewClusterAvoidsThePortsOfAStoppedOne(t *testing.T) {
 	}
 }
 
-func TestAClusterReleasesOnlyItsOwnPorts(t *testing.T) {
+func TestClusterReleasesOnlyItsOwnPorts(t *testing.T) {
 	list := clusterList(t.TempDir())
 	if err := errors.Join(list.add("/a", []int{100, 250}), list.add("/b", []int{299, 300}), list.add("/a", []int{250, 400})); err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestAClusterReleasesOnlyItsOwnPorts(t *testing.T) {
 	}
 }
 
-func TestThePortsOfAMissingClusterAreReusedWhenNoOthersAreLeft(t *testing.T) {
+func TestPortsOfAMissingClusterAreReusedWhenNoOthersAreLeft(t *testing.T) {
 	all := (&State{PortLow: portsFrom, PortHigh: portsTo}).ports()
 	for owner, want := range map[string]error{t.TempDir(): fault.Exhausted, filepath.Join(t.TempDir(), "deleted"): nil} {
 		list := clusterList(t.TempDir())
@@ -60,7 +60,7 @@ func TestThePortsOfAMissingClusterAreReusedWhenNoOthersAreLeft(t *testing.T) {
 	}
 }
 
-func TestAPortConflictNamesTheOtherCluster(t *testing.T) {
+func TestPortConflictNamesTheOtherCluster(t *testing.T) {
 	list := clusterList(t.TempDir())
 	if err := errors.Join(list.add("/a b", []int{200}), list.add("/own", []int{200, 300})); err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func TestAPortConflictNamesTheOtherCluster(t *testing.T) {
 	}
 }
 
-func TestAClusterWithTwoNamesReservesItsPortsOnce(t *testing.T) {
+func TestClusterWithTwoNamesReservesItsPortsOnce(t *testing.T) {
 	list, dir, link := clusterList(t.TempDir()), t.TempDir(), filepath.Join(t.TempDir(), "link")
 	if err := errors.Join(os.Symlink(dir, link), list.add(link, []int{18500}), list.add(dir, []int{18500})); err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func TestPortsStayWithinTheirWindow(t *testing.T) {
 	}
 }
 
-func TestAnUnfinishedFirstUpLeavesAFreeDirectory(t *testing.T) {
+func TestUnfinishedFirstUpLeavesAFreeDirectory(t *testing.T) {
 	dir, other := scratch.Dir(t, "free"), scratch.Dir(t, "other") // t.TempDir is too long for a data directory
 	t.Cleanup(func() { os.RemoveAll(dir); os.RemoveAll(other) })
 	for _, name := range []string{"run", "log", "plans", "lost+found"} {

@@ -10,9 +10,9 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/fields"
 )
 
-// TestTheStateOfTheReleasedVersionIsRead reads files that the released version's `holdfast up` wrote: the permanent settings, and the
+// TestStateOfTheReleasedVersionIsRead reads files that the released version's `holdfast up` wrote: the permanent settings, and the
 // process record of a daemon that outlives the supervisor. Never edit these files.
-func TestTheStateOfTheReleasedVersionIsRead(t *testing.T) {
+func TestStateOfTheReleasedVersionIsRead(t *testing.T) {
 	const dir = "testdata/released"
 	state, err := LoadState(dir)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // firstKeyFile is version 1 of the format. Users keep such files for years.
 const firstKeyFile = `{"kind":"holdfast-keys","version":1,"fsid":"f","passphrase":"/yAjCg==","osds":{"u":"luks"}}`
 
-func TestAKeyFileKeepsEveryByte(t *testing.T) {
+func TestKeyFileKeepsEveryByte(t *testing.T) {
 	k, err := ParseKeyFile(strings.NewReader(firstKeyFile))
 	if err != nil || string(k.Passphrase) != "\xff #\n" || k.OSDs["u"] != "luks" {
 		t.Errorf("%+v, %v", k, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
 
-func TestAnInvitationShowsThatItWasUsedAlsoIfItsMachineWasReplaced(t *testing.T) {
+func TestInvitationShowsThatItWasUsedAlsoIfItsMachineWasReplaced(t *testing.T) {
 	r := &roster.Roster{Machines: []roster.Machine{{Name: "m2", Key: "second", Stage: roster.Joining}}}
 	got := DescribeInvitations(r, []roster.Invitation{{Hash: "a"}, {Hash: "b", Key: "first"}, {Hash: "c", Key: "second"}})
 	want := []statusapi.OpenInvitation{{ID: "a"}, {ID: "b", Used: true}, {ID: "c", Used: true, UsedBy: "m2"}}

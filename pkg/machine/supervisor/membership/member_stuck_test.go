@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
-func TestADaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.T) {
+func TestDaemonRestartsOnceIfTwoConsecutiveChecksFindItDisconnected(t *testing.T) {
 	a, b := config.OSDRef(0), config.OSDRef(1)
 	type check struct {
 		removal      bool // another removal precedes the check

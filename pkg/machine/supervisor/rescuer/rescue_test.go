@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
-func TestARescueKeepsTheCurrentPassphrasesOfTheExportAndTheDirectory(t *testing.T) {
+func TestRescueKeepsTheCurrentPassphrasesOfTheExportAndTheDirectory(t *testing.T) {
 	pair := func(text string) installation.KeyFile {
 		current, old, _ := strings.Cut(text, "/")
 		return installation.KeyFile{Passphrase: []byte(current), OldPassphrase: []byte(old)}
@@ -51,7 +51,7 @@ func TestARescueKeepsTheCurrentPassphrasesOfTheExportAndTheDirectory(t *testing.
 	}
 }
 
-func TestARescueNoticesKeysThatOnlyTheExportHas(t *testing.T) {
+func TestRescueNoticesKeysThatOnlyTheExportHas(t *testing.T) {
 	r := &rescuer{RescueOptions: RescueOptions{DataDir: t.TempDir()}, stored: installation.KeyFile{Passphrase: []byte("p"), KMS: []byte("{}")}}
 	r.osdMap.OSDs = []commands.OSD{{UUID: "disconnected"}}
 	r.given = r.stored
@@ -68,7 +68,7 @@ func TestARescueNoticesKeysThatOnlyTheExportHas(t *testing.T) {
 	}
 }
 
-func TestARescueReportsAPassphraseThatItCannotStore(t *testing.T) {
+func TestRescueReportsAPassphraseThatItCannotStore(t *testing.T) {
 	pair := func(current, old string) installation.KeyFile {
 		return installation.KeyFile{Passphrase: []byte(current), OldPassphrase: []byte(old)}
 	}
@@ -83,7 +83,7 @@ func TestARescueReportsAPassphraseThatItCannotStore(t *testing.T) {
 	}
 }
 
-func TestARescueChoosesOneCluster(t *testing.T) {
+func TestRescueChoosesOneCluster(t *testing.T) {
 	on := func(fsid, path string) installation.FoundOSD {
 		return installation.FoundOSD{OSD: storage.OSD{FSID: fsid}, Path: path}
 	}
@@ -114,7 +114,7 @@ func TestARescueChoosesOneCluster(t *testing.T) {
 	}
 }
 
-func TestARescueIgnoresReplacedDisksAndWarnsOfMissingOnes(t *testing.T) {
+func TestRescueIgnoresReplacedDisksAndWarnsOfMissingOnes(t *testing.T) {
 	r := &rescuer{given: installation.KeyFile{Passphrase: []byte("p")}}
 	r.osdMap.OSDs = []commands.OSD{
 		{ID: 0, UUID: "a", In: 1}, {ID: 1, UUID: "new", In: 1}, {ID: 2, UUID: "c", State: []string{"destroyed"}},

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
-func TestAClientDropsTheMonitorsV1AddressesWhenAnOSDLacksThatProtocol(t *testing.T) {
+func TestClientDropsTheMonitorsV1AddressesWhenAnOSDLacksThatProtocol(t *testing.T) {
 	both := []string{"[v2:10.0.0.1:1,v1:10.0.0.1:2]", "[v2:[fd00::1]:1,v1:[fd00::1]:2]"}
 	for osds, want := range map[string][]string{
 		`{"up": 1, "public_addrs": {"addrvec": [{"type": "v2"}, {"type": "v1"}]}}, {"up": 0}`: both,

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/signature"
 )
 
-func TestADiskThatShrankOrReadsAsZerosIsDead(t *testing.T) {
+func TestDiskThatShrankOrReadsAsZerosIsDead(t *testing.T) {
 	zeros := make([]byte, signature.LabelSize)
 	label := slices.Concat([]byte("bluestore block device\n"), zeros[:37+2], []byte{40, 0, 0, 0}, zeros[:16],
 		binary.LittleEndian.AppendUint64(nil, uint64(3*storage.GiB)), zeros[:100])

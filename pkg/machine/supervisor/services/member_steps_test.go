@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
-func TestAStartupStepIsRepeatedOnlyWhileTheMonitorsDoNotRespond(t *testing.T) {
+func TestStartupStepIsRepeatedOnlyWhileTheMonitorsDoNotRespond(t *testing.T) {
 	denied := fault.New(fault.Denied, "wrong key")
 	for name, c := range map[string]struct {
 		first, want error

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
-func TestTheAdviceForAnOSDThatCannotStart(t *testing.T) {
+func TestAdviceForAnOSDThatCannotStart(t *testing.T) {
 	const osdDown = `{"status":"HEALTH_WARN","checks":{"OSD_DOWN":{"severity":"HEALTH_WARN"}}}`
 	for want, change := range map[string]func(*Facts){
 		"`holdfast osd adopt DISK --yes`": func(f *Facts) { f.AbsentOSDs = []string{"osd.2"} },

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
-func TestTheHealthIsNotOKWithoutProof(t *testing.T) {
+func TestHealthIsNotOKWithoutProof(t *testing.T) {
 	for _, probe := range []health.Probe{health.ProbeMissing, health.ProbeFailed, health.ProbeRead} {
 		for _, state := range []string{statusapi.StateStarting, statusapi.StateUp} {
 			f := Facts{Observed: look(t, 3, `{}`, map[string]int{"active+clean": 8}), Probe: probe, State: state}

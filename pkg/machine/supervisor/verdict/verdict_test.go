@@ -170,7 +170,7 @@ func onMachines(seen Observation, states ...string) Facts {
 	return f
 }
 
-func TestTheVerdictDoesNotCountOnAnAbsentMachine(t *testing.T) {
+func TestVerdictDoesNotCountOnAnAbsentMachine(t *testing.T) {
 	const up = statusapi.MachineUp
 	for _, c := range []struct {
 		osdsUp                  int
