@@ -49,6 +49,19 @@ type BalanceOptions struct {
 }
 
 // PlanBalance plans upmaps for the whole cluster.
+//
+// The problem: a cluster is full when its fullest OSD is. So the planner lowers the highest load per unit of weight, and moves as few
+// shards as it can. The best placement is too expensive to find, so it first computes a bound that no placement can beat, from a maximum
+// flow, and then searches for moves that approach the bound.
+//
+// The invariant: each move keeps its PG within the pool's CRUSH rule, so Ceph keeps every upmap of the plan.
+//
+// For example, three equal OSDs hold 12 equal shards. Their mean is 4, so 4/6 of the space is usable. The bound is 4 on each OSD. Two
+// shards must leave osd.0 to reach it, so a plan with two moves is the best. Each takes a PG that has no shard on its target yet.
+//
+//	osd.0  ######      ####
+//	osd.1  ###     ->  ####
+//	osd.2  ###         ####
 func PlanBalance(c Cluster, o BalanceOptions) (*Balance, error) {
 	w, err := newWorld(c)
 	if err != nil {

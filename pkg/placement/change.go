@@ -69,6 +69,15 @@ func (c *Change) MaxBytes() int64 {
 
 // PlanChange plans the transition between two states of a cluster with the same pools. The upmaps apply to the state after the change. Set
 // them immediately after the change, while `norebalance` is set.
+//
+// The problem: CRUSH answers a change by moving more data than is necessary, also between OSDs that the change does not concern. With
+// PreferBytes, the planner puts each shard back where it was, unless the new map forbids that, and balances from there. With PreferPairs,
+// it balances from CRUSH's result, which needs fewer upmaps and moves more.
+//
+// The invariant is that of PlanBalance, under the rules and weights after the change.
+//
+// For example, a fourth OSD joins three that hold 4 shards each. Any even result has 3 on each OSD, so at least 3 shards move. The plan
+// takes one from each old OSD. CRUSH alone might move five, and leave 2 on one OSD and 4 on another.
 func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	if prefer != PreferBytes && prefer != PreferPairs {
 		return nil, fault.New(fault.Invalid, "invalid preference %q: expected bytes or pairs", prefer)

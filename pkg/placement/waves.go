@@ -104,6 +104,15 @@ type Waves struct {
 
 // PlanWaves divides a planned change into steps. The change must have been planned from the path's Before and After. It returns
 // fault.Precondition if the first changes would move shards all at once.
+//
+// The problem: a shard leaves its old OSD only after its whole wave has arrived. So a plan whose result fits can still overfill an OSD on
+// the way. A wave therefore counts each target with its present load plus all that it receives, and starts with the fullest sources.
+//
+// The invariant: after each step, every PG is at its old or at its final placement, and satisfies its rule. So a plan can stop after any
+// step.
+//
+// For example, a new OSD is to receive 3 shards, and Backfills is 2. The first step adds the OSD with upmaps that hold all data in place.
+// Then one wave moves the 2 shards from the fullest OSDs, and another moves the third.
 func PlanWaves(path Path, c *Change, o WaveOptions) (*Waves, error) {
 	if o.Backfills < 1 || o.Bytes < 0 {
 		return nil, fault.New(fault.Invalid,
