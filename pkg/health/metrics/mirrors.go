@@ -1,6 +1,6 @@
 package metrics
 
-import "time"
+import "github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 
 var (
 	mirrorLabels   = []string{"volume", "peer", "role"}
@@ -10,16 +10,9 @@ var (
 	mirrorFailed = Describe("holdfast_mirror_failed", "1 if the last transfer of a mirrored volume has failed.", mirrorLabels...)
 )
 
-// Mirror is the state of a mirrored volume in one of its two clusters.
-type Mirror struct {
-	Volume, Peer, Role string
-	Complete           time.Time
-	Late, Failed       bool
-}
-
-// Tell sets the metrics of the mirror.
-func (m Mirror) Tell(v Values) {
+// TellMirror sets the metrics of a mirror.
+func TellMirror(v Values, m statusapi.Mirror) {
 	v.Set(mirrorComplete, float64(max(0, m.Complete.Unix())), m.Volume, m.Peer, m.Role)
 	v.Set(mirrorLate, Truth(m.Late), m.Volume, m.Peer, m.Role)
-	v.Set(mirrorFailed, Truth(m.Failed), m.Volume, m.Peer, m.Role)
+	v.Set(mirrorFailed, Truth(m.Error != ""), m.Volume, m.Peer, m.Role)
 }

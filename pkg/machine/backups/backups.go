@@ -64,8 +64,6 @@ const DirName = "backup-work"
 
 const (
 	passInterval = 30 * time.Second
-	// retryAfter is the pause after a backup or a test has failed.
-	retryAfter = 15 * time.Minute
 	// stepTimeout limits an operation on one volume or snapshot.
 	stepTimeout = 2 * time.Minute
 )

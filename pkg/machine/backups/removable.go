@@ -45,7 +45,7 @@ func (x repositories) checkRulesKeep(ctx context.Context, name string, found []b
 }
 
 func (t target) isLate(rule retention.Rule, last, now time.Time) bool {
-	return rule.Late(last, now) && (!t.Removable || elapsed(last, now, longAbsence))
+	return rule.Late(last, now) && (!t.Removable || retention.Elapsed(last, now, longAbsence))
 }
 
 // isConnected reports whether a removable target's directory has its repository. Another disk may be mounted there; it is opened only once.

@@ -16,26 +16,17 @@ import (
 )
 
 const (
-	testInterval       = 7 * 24 * time.Hour
-	failedTestInterval = 24 * time.Hour
-	pruneInterval      = 24 * time.Hour
+	testInterval  = 7 * 24 * time.Hour
+	pruneInterval = 24 * time.Hour
 	// A target that hangs must not keep its lease for ever. Prune and check report no progress, so they get a limit for their whole time.
 	stallTimeout       = time.Hour
 	maintenanceTimeout = 24 * time.Hour
 )
 
-// elapsed reports whether an interval has passed since a time, or the clock has jumped back.
-func elapsed(since, now time.Time, interval time.Duration) bool {
-	return now.Sub(since) >= interval || retention.InFuture(since, now)
-}
-
 func (v volumeState) backupDue(target string, now time.Time) bool {
-	h, pause := v.History[target], retryAfter
-	if h.Damaged { // each attempt reads the whole volume, and then the backup
-		pause = failedTestInterval
-	}
+	h := v.History[target]
 	return v.Restoring == nil && (v.Backups.Due(h.lastRun(), v.Options.At.Shift(v.local(now))) || h.Error != "") &&
-		elapsed(h.Failed, now, pause)
+		retention.Failure{Time: h.Failed, IsSlow: h.Damaged}.MayRetry(now)
 }
 
 // testDue is also true for a volume's first backup, so that a mistake shows at once.
@@ -46,16 +37,16 @@ func (v view) testDue(name string, now time.Time) bool {
 		backedUp, untested = backedUp || !h.Last.IsZero(), untested || !h.Last.IsZero() && h.Tested.IsZero()
 	}
 	if state.TestError != "" {
-		return backedUp && elapsed(state.TestTried, now, failedTestInterval)
+		return backedUp && retention.Failure{Time: state.TestTried, IsSlow: true}.MayRetry(now)
 	}
-	return backedUp && (untested || elapsed(state.Tested, now, testInterval)) &&
-		(state.TestTried.Equal(state.Tested) || elapsed(state.TestTried, now, retryAfter))
+	return backedUp && (untested || retention.Elapsed(state.Tested, now, testInterval)) &&
+		(state.TestTried.Equal(state.Tested) || retention.Elapsed(state.TestTried, now, retention.RetryLimit))
 }
 
 // pruneDue waits for restores, which take no lock in the repository. It leaves a damaged repository unchanged.
 func (v view) pruneDue(name string, now time.Time) bool {
 	state := v.states[name]
-	return !v.restores() && state.NeedsPrune && !state.Damaged && !state.AppendOnly && elapsed(state.Pruned, now, pruneInterval)
+	return !v.restores() && state.NeedsPrune && !state.Damaged && !state.AppendOnly && retention.Elapsed(state.Pruned, now, pruneInterval)
 }
 
 func (v view) restores() bool {
@@ -107,7 +98,7 @@ func (x saver) shouldRun(ctx context.Context, t target, v volumeState, orphaned 
 		return v.Commands.Machine == x.Machine
 	}
 	h := v.History[t.Name]
-	isOverdue := elapsed(h.lastRun(), x.Now(), headStart) && v.backupDue(t.Name, x.Now().Add(-headStart))
+	isOverdue := retention.Elapsed(h.lastRun(), x.Now(), headStart) && v.backupDue(t.Name, x.Now().Add(-headStart))
 	if t.Machine != "" || orphaned || h.Last.IsZero() || isOverdue {
 		return true
 	}

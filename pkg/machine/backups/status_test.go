@@ -89,7 +89,7 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 
 func TestFailedBackupIsRetriedAfterAPause(t *testing.T) {
 	v := daily(history{Last: noon.Add(-time.Hour), Error: "full", Failed: noon}).volumes[0]
-	for after, want := range map[time.Duration]bool{time.Minute: false, retryAfter: true, -24 * time.Hour: true} {
+	for after, want := range map[time.Duration]bool{time.Minute: false, retention.RetryLimit: true, -24 * time.Hour: true} {
 		if v.backupDue("usb", noon.Add(after)) != want {
 			t.Errorf("after %s, due is not %v", after, want)
 		}
@@ -101,7 +101,7 @@ func TestUnopenedTargetRetry(t *testing.T) {
 	state.recordOpening(fault.NotFound, noon)
 	for location, atOnce := range map[string]bool{"/mnt/usb/holdfast": true, "sftp:nas:backups": false} {
 		to := target{Target: backupapi.Target{Location: location}}
-		if state.reopenDue(to, noon) != atOnce || !state.reopenDue(to, noon.Add(retryAfter)) || (targetState{}).reopenDue(to, noon) {
+		if state.reopenDue(to, noon) != atOnce || !state.reopenDue(to, noon.Add(retention.RetryLimit)) || (targetState{}).reopenDue(to, noon) {
 			t.Errorf("%s: want a new attempt after the pause, and at once only if that is %t", location, atOnce)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 )
 
@@ -36,7 +37,7 @@ func (s *targetState) recordOpening(failure error, now time.Time) {
 // reopenDue reports whether the schedule should try a target that did not open. A server may ban a client that fails too often, and a
 // removable disk should be allowed to sleep.
 func (s targetState) reopenDue(t target, now time.Time) bool {
-	return s.OpenError != "" && (filepath.IsAbs(t.Location) && !t.Removable || elapsed(s.OpenFailed, now, retryAfter))
+	return s.OpenError != "" && (filepath.IsAbs(t.Location) && !t.Removable || retention.Elapsed(s.OpenFailed, now, retention.RetryLimit))
 }
 
 // reopen ends the problem of a target that opens again.

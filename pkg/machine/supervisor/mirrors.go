@@ -60,6 +60,6 @@ func (s *Supervisor) peerOf(driver storage.Driver, volume string) string {
 
 func setMirrorMetrics(v metrics.Values, st *statusapi.Status) {
 	for _, m := range st.Mirrors {
-		metrics.Mirror{Volume: m.Volume, Peer: m.Peer, Role: m.Role, Complete: m.Complete, Late: m.Late, Failed: m.Error != ""}.Tell(v)
+		metrics.TellMirror(v, m)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/backupjob"
@@ -284,7 +285,7 @@ func testRestricted(b *bed) {
 	b.settle(p, untilIdle)
 	b.wantReady(p.Status.Conditions, v1alpha1.ReasonBackupFailed, "spec.job.runAs")
 	b.patch(p, "spec: {job: {runAs: {user: 1000, group: 1000}}}")
-	b.now = b.now.Add(firstRetry)
+	b.now = b.now.Add(retention.FirstRetry)
 	b.settle(p, untilIdle)
 	b.wantActions("backup data", "test")
 }

@@ -221,7 +221,7 @@ func metricsOf(
 	page, err := metrics.Own(func(_ context.Context, v metrics.Values) {
 		metrics.Cluster{Checks: joinChecks(others, checksOf(list))}.Tell(v)
 		for _, m := range mirrors {
-			metrics.Mirror{Volume: m.Volume, Peer: m.Peer, Role: m.Role, Complete: m.Complete, Late: m.Late, Failed: m.Error != ""}.Tell(v)
+			metrics.TellMirror(v, m)
 		}
 		for _, p := range list {
 			for _, claim := range p.Status.Claims {

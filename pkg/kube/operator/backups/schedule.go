@@ -11,18 +11,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/backupjob"
 )
 
-// The delay after a failed run starts at firstRetry, and doubles up to a limit. A test reads much more than a backup that fails.
-const (
-	firstRetry     = time.Minute
-	maxBackupRetry = time.Hour
-	maxTestRetry   = 12 * time.Hour
-)
-
 // testDelay is how long a test that is due yields to backups.
 const testDelay = 24 * time.Hour
 
-func mayRetry(f *v1alpha1.BackupFailure, limit time.Duration, now time.Time) bool {
-	return now.Sub(f.Time.Time) >= min(firstRetry<<min(max(f.Count-1, 0), 20), limit) || retention.InFuture(f.Time.Time, now)
+func mayRetry(f *v1alpha1.BackupFailure, isSlow bool, now time.Time) bool {
+	return retention.Failure{Time: f.Time.Time, Count: max(int(f.Count), 1), IsSlow: isSlow}.MayRetry(now)
 }
 
 func optionsOf(spec v1alpha1.VolumeProtectionSpec) (options backup.Options) {
@@ -43,10 +36,7 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 		return nil
 	}
 	rule, request := RuleOf(p.Spec.Backups), p.Annotations[v1alpha1.BackupNow]
-	retryLimit := maxBackupRetry
-	if p.Status.Repository.Damaged { // each attempt also reads the backup back
-		retryLimit = maxTestRetry
-	}
+	isDamaged := p.Status.Repository.Damaged
 	var backups []*v1alpha1.BackupRun
 	for _, c := range slices.SortedStableFunc(slices.Values(p.Status.Claims), func(a, b v1alpha1.ProtectedClaim) int {
 		return lastAttempt(a).Compare(lastAttempt(b))
@@ -60,7 +50,7 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 			r.Scheduled = false // it must not expire
 			return r
 		}
-		if c.BackupFailure == nil && due || c.BackupFailure != nil && !p.Spec.Suspend && mayRetry(c.BackupFailure, retryLimit, now) {
+		if c.BackupFailure == nil && due || c.BackupFailure != nil && !p.Spec.Suspend && mayRetry(c.BackupFailure, isDamaged, now) {
 			backups = append(backups, r)
 		}
 	}
@@ -93,7 +83,7 @@ func nextTest(p *v1alpha1.VolumeProtection, now time.Time) (test *v1alpha1.Backu
 		}
 	}
 	if f := repository.TestFailure; f != nil {
-		due, last = mayRetry(f, maxTestRetry, now), f.Time.Time
+		due, last = mayRetry(f, true, now), f.Time.Time
 	}
 	switch {
 	case len(test.Claims) == 0:
