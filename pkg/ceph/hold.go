@@ -3,6 +3,7 @@ package ceph
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -53,13 +54,16 @@ func (h Hold) try(ctx context.Context) error {
 }
 
 // Run runs work while it renews the lease that Take has taken, and then releases the lease. If the lease is lost, work's context is
-// cancelled, and the loss replaces work's error.
+// cancelled, and the loss gives work's error its class.
 func (h Hold) Run(ctx context.Context, work func(context.Context) error) error {
 	held, keeper := Keep(ctx, h.Objects, h.Object, h.Lease)
 	defer keeper.Release(ctx, false)
 	err := work(held)
 	if err != nil && keeper.Lost() != nil {
-		return keeper.Lost()
+		if errors.Is(err, context.Canceled) || errors.Is(err, keeper.Lost()) {
+			return keeper.Lost()
+		}
+		return fmt.Errorf("%w (%s)", keeper.Lost(), err.Error())
 	}
 	return err
 }

@@ -110,7 +110,7 @@ const (
 func dialBackend(o Options, log *slog.Logger) (model.Backend, error) {
 	if socket, isLocal := strings.CutPrefix(o.Backend, "unix://"); isLocal {
 		return model.Client{Client: jsonrpc.Client{
-			HTTP: jsonrpc.NewUnixClient(socket), Peer: "the supervisor",
+			HTTP: jsonrpc.NewUnixClient(socket), Peer: "the supervisor", MayRetry: true,
 		}}, nil
 	}
 	if !strings.HasPrefix(o.Backend, "https://") || o.BackendCerts == "" {
@@ -137,6 +137,6 @@ func dialBackend(o Options, log *slog.Logger) (model.Backend, error) {
 		},
 	}
 	return model.Client{Client: jsonrpc.Client{
-		HTTP: &http.Client{Transport: transport}, URL: strings.TrimSuffix(o.Backend, "/"), Peer: "the operator",
+		HTTP: &http.Client{Transport: transport}, URL: strings.TrimSuffix(o.Backend, "/"), Peer: "the operator", MayRetry: true,
 	}}, nil
 }

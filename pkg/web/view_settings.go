@@ -35,4 +35,4 @@ func (v accountView) Certificate() *certificateView {
 func (v accountView) SessionEnds() time.Time { return v.Session.issued().Add(v.Session.Life) }
 
 // NoServer returns the settings of a new target.
-func (*accountView) NoServer() model.Server { return model.Server{} }
+func (accountView) NoServer() model.Server { return model.Server{} }

@@ -156,7 +156,7 @@ func (v *view) findVolume(id string) *model.Volume {
 }
 
 // UnitOf returns the unit in which the page shows a size, limited to the units of the forms.
-func (*volumesView) UnitOf(size storage.Bytes) string {
+func (volumesView) UnitOf(size storage.Bytes) string {
 	switch {
 	case size < storage.GiB:
 		return "MiB"

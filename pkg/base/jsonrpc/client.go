@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -25,8 +26,11 @@ type Client struct {
 	Peer string // names the server in errors: "the agent"
 	// Absent is the message for a server that is not running. It may be empty.
 	Absent string
-	// Classes has the classes of errors in plain text, by their status. Any other, such as a proxy's, is fault.Unavailable.
+	// Classes has the classes of errors in plain text, by their status.
 	Classes map[int]error
+	// MayRetry makes every failure of the connection fault.Unavailable, and also a response of a proxy. Without it, callers can conclude
+	// from that class that the server is absent, unless the server has sent it.
+	MayRetry bool
 }
 
 // ErrNotRunning is in the chain of a fault.Unavailable if nothing listens, or the server has exited during the call.
@@ -40,7 +44,7 @@ func (c Client) Call[Out any](ctx context.Context, method, path string, in any) 
 	}
 	defer response.Body.Close()
 	if err := json.NewDecoder(response.Body).Decode(&out); err != nil {
-		return out, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
+		return out, c.broken(ctx, fmt.Errorf("read the response of %s: %w", c.Peer, err))
 	}
 	return out, nil
 }
@@ -60,7 +64,7 @@ func (c Client) Fetch(ctx context.Context, method, path string, in any) ([]byte,
 	defer response.Body.Close()
 	data, err := io.ReadAll(response.Body)
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, "read the response of %s: %w", c.Peer, err)
+		return nil, c.broken(ctx, fmt.Errorf("read the response of %s: %w", c.Peer, err))
 	}
 	return data, nil
 }
@@ -86,30 +90,41 @@ func (c Client) Open(ctx context.Context, method, path string, in any) (_ *http.
 	maps.Copy(request.Header, body.Header)
 	response, err := c.HTTP.Do(request)
 	if err != nil {
-		return nil, c.unreached(err)
+		return nil, c.unreached(ctx, err)
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil
 	}
 	defer response.Body.Close()
-	return nil, c.refusal(response)
+	return nil, c.refusal(ctx, response)
 }
 
-func (c Client) unreached(err error) error {
+func (c Client) broken(ctx context.Context, err error) error {
+	if c.MayRetry && ctx.Err() == nil {
+		return fault.As(fault.Unavailable, err)
+	}
+	return err
+}
+
+func (c Client) unreached(ctx context.Context, err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok { // the URL is made up
 		err = withURL.Err
 	}
+	dial, isNet := errors.AsType[*net.OpError](err)
+	isLocal := isNet && dial.Net == "unix"
 	gone := []error{fs.ErrNotExist, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE, io.EOF, io.ErrUnexpectedEOF}
 	switch {
 	case slices.ContainsFunc(gone, func(one error) bool { return errors.Is(err, one) }):
 		return fault.As(ErrNotRunning, fault.New(fault.Unavailable, "%s", cmp.Or(c.Absent, c.Peer+" does not respond")))
-	case errors.Is(err, fs.ErrPermission):
+	case isLocal && errors.Is(err, fs.ErrPermission):
 		return fault.New(fault.Denied, "only root may connect to %s: %w", c.Peer, err)
+	case isNet && !isLocal: // not everyone who sees the error may know the address
+		err = dial.Err
 	}
-	return fmt.Errorf("call %s: %w", c.Peer, err)
+	return c.broken(ctx, fmt.Errorf("call %s: %w", c.Peer, err))
 }
 
-func (c Client) refusal(response *http.Response) error {
+func (c Client) refusal(ctx context.Context, response *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(response.Body, maxMessage)) // a partial text still helps
 	var failure Failure
 	switch {
@@ -117,6 +132,8 @@ func (c Client) refusal(response *http.Response) error {
 		return failure.Err()
 	case response.StatusCode == http.StatusNotFound && bytes.HasPrefix(text, []byte("404")): // of net/http
 		return fault.New(fault.Unsupported, "this request is not supported by %s, which may run an older version: restart it", c.Peer)
+	case c.Classes[response.StatusCode] != nil:
+		return fault.New(c.Classes[response.StatusCode], "%.4096s", bytes.TrimSpace(text))
 	}
-	return fault.New(cmp.Or(c.Classes[response.StatusCode], fault.Unavailable), "%.4096s", bytes.TrimSpace(text))
+	return c.broken(ctx, fmt.Errorf("%.4096s", cmp.Or(string(bytes.TrimSpace(text)), response.Status)))
 }

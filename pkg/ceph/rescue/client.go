@@ -25,7 +25,7 @@ const Protocol = pki.HTTP
 // Dial returns a client of the node that listens at HOST:PORT.
 func Dial(address string, as *pki.Store) *Client {
 	transport := &http.Transport{TLSClientConfig: as.Client(Protocol, Role, ""), DisableKeepAlives: true}
-	return &Client{rpc: jsonrpc.Client{HTTP: &http.Client{Transport: transport}, URL: "https://" + address, Peer: address,
+	return &Client{rpc: jsonrpc.Client{MayRetry: true, HTTP: &http.Client{Transport: transport}, URL: "https://" + address, Peer: address,
 		Classes: transientErrors}}
 }
 

@@ -41,7 +41,7 @@ func CheckKeyFile(path, dir string) error {
 	return nil
 }
 
-// CheckExportPlace is checkKeyFile for an export, which must outlive the system disk and the cluster.
+// CheckExportPlace is CheckKeyFile for an export, which must outlive the system disk and the cluster.
 func CheckExportPlace(path, dir string) error {
 	if err := CheckKeyFile(path, dir); err != nil {
 		return err

@@ -43,7 +43,7 @@ func askForKeyExport(cmd *cobra.Command, export func(path string) error) {
 	out := cmd.ErrOrStderr()
 	fmt.Fprintln(out, "\nThe keys of the encrypted data have not been exported. If the system disk dies, that data is lost.")
 	for {
-		path := console.Prompt(cmd, "Export them to a file on another disk, such as /mnt/usb/holdfast.keys (Enter skips this): ")
+		path := console.Prompt(cmd, "Export them to a file on a disk without backups, such as /mnt/stick/holdfast.keys (Enter skips this): ")
 		if path == "" {
 			fmt.Fprintf(out, "warning: the keys were not exported, and the status warns until you run `%s keys export FILE`\n", console.Self(cmd))
 			return

@@ -48,7 +48,7 @@ func EmitDryRun(cmd *cobra.Command, token string, changes ...string) error {
 	})
 }
 
-// EmitToken is emitDryRun for a command that has already printed its preview as text.
+// EmitToken is EmitDryRun for a command that has already printed its preview as text.
 func EmitToken(cmd *cobra.Command, token string, changes ...string) error {
 	return Emit(cmd, DryRunResult{DryRun: true, Changes: append([]string{}, changes...), Token: token}, nil, func(io.Writer) {})
 }

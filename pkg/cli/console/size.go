@@ -82,7 +82,7 @@ func ParseLimit(text string) (storage.Bytes, error) {
 	return ParseBytes(amount)
 }
 
-// ParseRate is like parseLimit, but rejects 0.
+// ParseRate is like ParseLimit, but rejects 0.
 func ParseRate(text string) (storage.Bytes, error) {
 	rate, err := ParseLimit(text)
 	if err == nil && rate <= 0 {

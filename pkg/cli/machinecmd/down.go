@@ -257,7 +257,7 @@ func clientContents(ctx context.Context, dir string) string {
 		names = append(names, c.Name)
 	}
 	switch {
-	case err != nil && !errors.Is(err, fault.Unavailable): // a cluster that is down is already described as a whole
+	case err != nil && !errors.Is(err, jsonrpc.ErrNotRunning): // a cluster that is down is already described as a whole
 		return ", and all volumes of its clients (which cannot be listed)"
 	case len(names) > 0:
 		return ", and all volumes of its clients (" + strings.Join(names, ", ") + ")"

@@ -41,7 +41,7 @@ func keysExportCommand() *cobra.Command {
 			"An export never destroys a key. It refuses to replace a file whose passphrase a volume needs and the cluster lacks. " +
 			"If the file has other keys that the cluster lacks, it is first copied to FILE.1.\n\n" +
 			"On Kubernetes, FILE must be new. It gets the Secrets with the cluster's keys, for `kubectl apply`.",
-		Example: "  holdfast keys export /mnt/usb/holdfast.keys",
+		Example: "  holdfast keys export /mnt/stick/holdfast.keys",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := connect.DataDir(cmd)

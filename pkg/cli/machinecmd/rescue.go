@@ -32,7 +32,7 @@ func RescueCommand() *cobra.Command {
 			"If the command is interrupted, repeat it.\n\n" +
 			"On a member of a cluster of several machines, the command instead restores the quorum after most monitors were lost: this " +
 			"machine's monitor becomes the only one.",
-		Example: "  holdfast rescue --dry-run\n  holdfast rescue --keys /mnt/usb/holdfast.keys --token 3f9c2a71b0de",
+		Example: "  holdfast rescue --dry-run\n  holdfast rescue --keys /mnt/stick/holdfast.keys --token 3f9c2a71b0de",
 		Args:    cobra.NoArgs,
 		RunE:    runRescue,
 	}

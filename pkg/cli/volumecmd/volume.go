@@ -40,7 +40,7 @@ func VolumeCommand() *cobra.Command {
 	return cmd
 }
 
-// withVolume is like withClient, but also finds the named volume.
+// withVolume is like WithClient, but also finds the named volume.
 func withVolume(cmd *cobra.Command, name string, fn func(context.Context, *csiclient.Client, csiclient.Volume) error) error {
 	return connect.WithClient(cmd, func(ctx context.Context, c *csiclient.Client, driver storage.Driver) error {
 		v, err := c.Find(ctx, name, driver)

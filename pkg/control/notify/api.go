@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
@@ -49,8 +50,11 @@ func (d Directory) Test(ctx context.Context, name string) (note string, err erro
 		return "", err
 	}
 	absent := d.post(ctx, pathTest+name)
-	if !errors.Is(absent, jsonrpc.ErrNotRunning) {
-		return "", absent
+	switch {
+	case absent == nil:
+		return "", nil
+	case !errors.Is(absent, jsonrpc.ErrNotRunning):
+		return "", fault.New(fault.Unavailable, "%v", absent) // whatever the cause, the delivery has failed
 	}
 	if t.Err == nil {
 		t.Err = t.Validate()

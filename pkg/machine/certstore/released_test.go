@@ -19,7 +19,7 @@ func TestAnACMECertificateOfTheReleasedVersionIsRenewed(t *testing.T) {
 	tier.Long(t)
 	ca, dir := acmetest.Start(t, false), scratch.Dir(t, "acme")
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	state, err := os.ReadFile("../supervisor/testdata/released/cluster.json")
+	state, err := os.ReadFile("../supervisor/installation/testdata/released/cluster.json")
 	must(t, err, os.WriteFile(filepath.Join(dir, "cluster.json"), state, 0o644))
 	order := exec.CommandContext(t.Context(), filepath.Join(released.ProgramsOf(t, released.Third), "holdfast"), "--data-dir", dir,
 		"ui", "certificate", "hook.example.org", "--agree-tos", "--hook", script(t, filepath.Join(t.TempDir(), "hook"), setTXT(ca)),

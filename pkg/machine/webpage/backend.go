@@ -112,7 +112,7 @@ func (p *Page) tasks() tasks.Machine {
 
 func (p *Page) agent() model.Client {
 	return model.Client{Client: jsonrpc.Client{
-		HTTP: jsonrpc.NewUnixClient(agentapi.Socket(p.Dir)), Peer: "the agent",
+		HTTP: jsonrpc.NewUnixClient(agentapi.Socket(p.Dir)), Peer: "the agent", MayRetry: true,
 	}}
 }
 

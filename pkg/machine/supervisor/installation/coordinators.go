@@ -108,7 +108,7 @@ func (in *Installation) CoordinatorAddresses() []string {
 // CoordinatorKey is the file with the coordinators' Ceph key.
 func (in *Installation) CoordinatorKey() string { return in.CoordinatorDir("ceph.key") }
 
-// renewBefore is how long before its expiry a certificate is renewed, and renewInterval is how often the expiry is checked.
+// renewBefore is how long before its expiry a certificate is renewed, and RenewInterval is how often the expiry is checked.
 const (
 	renewBefore   = pki.Life / 3
 	RenewInterval = time.Hour

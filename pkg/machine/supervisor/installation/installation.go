@@ -34,7 +34,7 @@ func (in *Installation) UseState(state *State) {
 	in.Member.Name, in.Member.FSID, in.Member.HasCSI = state.Member, state.FSID, state.CSI
 }
 
-// Load returns a copy of the state. The fields that change while the supervisor runs must be read this way, or with view.
+// Load returns a copy of the state. The fields that change while the supervisor runs must be read this way, or with View.
 func (in *Installation) Load() (now State) {
 	in.View(func(s *State) { now = s.clone() })
 	return now
@@ -52,7 +52,7 @@ func (in *Installation) Update(change func(*State) error) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	before := in.State.clone()
-	stored, _ := json.Marshal(in.State) // save reports a state that cannot be encoded
+	stored, _ := json.Marshal(in.State) // Save reports a state that cannot be encoded
 	err := change(in.State)
 	if now, _ := json.Marshal(in.State); bytes.Equal(now, stored) {
 		return err
@@ -61,7 +61,7 @@ func (in *Installation) Update(change func(*State) error) error {
 		err = in.State.Save(in.Dir)
 	}
 	if err != nil {
-		*in.State = before
+		in.State.restore(before)
 	}
 	return err
 }
@@ -70,4 +70,13 @@ func (s *State) clone() State {
 	c := *s
 	c.OSDs = slices.Clone(s.OSDs)
 	return c
+}
+
+// restore undoes a change. It leaves the other fields alone, because they are read without the lock.
+func (s *State) restore(before State) {
+	s.S3, s.PortHigh, s.Listen, s.Kept, s.Moving = before.S3, before.PortHigh, before.Listen, before.Kept, before.Moving
+	if s.Formed != before.Formed || s.Rescue.Stage != before.Rescue.Stage {
+		s.Formed, s.Rescue.Stage = before.Formed, before.Rescue.Stage
+	}
+	copy(s.OSDs, before.OSDs)
 }

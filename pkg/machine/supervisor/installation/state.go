@@ -176,7 +176,7 @@ func (s *State) Config(dir string) config.Config {
 	return c
 }
 
-// MgrRef and mdsRef return the mgr and the MDS of a single machine. One of each is enough, because a restart takes a second.
+// MgrRef returns the mgr of a single machine. One mgr and one MDS are enough, because a restart takes a second.
 func MgrRef() config.Ref { return config.Ref{Kind: config.Mgr, ID: "x"} }
 
 // MDSRef returns the MDS of a single machine.

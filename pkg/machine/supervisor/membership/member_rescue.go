@@ -237,7 +237,7 @@ func (q *QuorumRescue) planRescue(ctx context.Context, silent []string) (decide.
 // ExamineStores stops this machine's monitors for a moment, and reads their stores.
 func (q *QuorumRescue) ExamineStores(ctx context.Context, _ jsonrpc.None) (stores []decide.Store, err error) {
 	var failed error
-	_ = q.Follower.WithDaemons(context.WithoutCancel(ctx), func() error { // followRoster retries a daemon that does not start
+	_ = q.Follower.WithDaemons(context.WithoutCancel(ctx), func() error { // FollowRoster retries a daemon that does not start
 		for _, m := range q.Roster().Ceph.Monitors {
 			if ref := m.Daemon().Ref; m.Node == q.State.Member && failed == nil {
 				var store daemon.Store

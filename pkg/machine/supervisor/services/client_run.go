@@ -62,7 +62,7 @@ func (cc *CSIConfig) updateMonitors(ctx context.Context) error {
 	}
 	cc.Client.Store(&file)
 	cc.Tools.Log.Info("the cluster's monitors have changed", "monitors", monitors)
-	cc.csiRequests.Lock() // as in handleCSIFiles
+	cc.csiRequests.Lock() // as in HandleCSIFiles
 	defer cc.csiRequests.Unlock()
 	return cc.WriteCSIFiles(ctx)
 }

@@ -65,7 +65,7 @@ func (ps *Processes) TakeBack(now installation.OSDMap) error {
 	})
 }
 
-// isHandedOver reports whether a child is an OSD that the agent manages. The caller holds mu.
+// isHandedOver reports whether a child is an OSD that the agent manages. The caller is inside View.
 func (ps *Processes) isHandedOver(name string) bool {
 	return slices.ContainsFunc(ps.In.State.OSDs, func(o installation.OSDState) bool {
 		return o.HandedOver &&

@@ -66,7 +66,7 @@ func (a *Attachments) CheckMounts(request supervisorapi.DownRequest) error {
 func (a *Attachments) UnitWarnings(ctx context.Context) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, installation.StatusPollTimeout)
 	defer cancel()
-	u, _ := a.MountHost().Usage() // checkMounts reports the error
+	u, _ := a.MountHost().Usage() // CheckMounts reports the error
 	for _, unit := range a.MountHost().UnorderedUnits(ctx, u) {
 		warnings = append(warnings, fmt.Sprintf("%s uses a volume, but may start before it is mounted and stop after it is gone: run "+
 			"`systemctl edit %s`, and add After=holdfast.service below [Unit]", unit, shell.Quote(unit)))

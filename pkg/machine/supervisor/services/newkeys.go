@@ -50,7 +50,7 @@ type KeyRenewal struct {
 }
 
 // renewKeys gives stopped daemons keys of the newest type, after an upgrade to a Ceph version that supports that type. Each key is used
-// only by its daemon, so nothing else needs an update. If renewKeys is interrupted, the next fetchKeys gets the current key from the
+// only by its daemon, so nothing else needs an update. If renewKeys is interrupted, the next FetchKeys gets the current key from the
 // monitors.
 func (k *KeyRenewal) renewKeys(ctx context.Context, c commands.Conn, keys map[string]string) error {
 	newest := k.Config.Ceph.KeyType()

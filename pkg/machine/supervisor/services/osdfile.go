@@ -33,7 +33,7 @@ func (ps *Processes) fileFault(osd installation.OSDEntry, works bool) (installat
 		return installation.DeadDisk{}, false
 	}
 	d := installation.DeadDisk{OSD: osd.ID, Label: installation.DiskLabel{File: ps.In.Paths.Block(osd.ID)}, Why: "is missing", Running: works}
-	d.Stray, _ = ps.hasStrayFile(osd.ID) // findStrayFiles logs this error before the OSD is stopped
+	d.Stray, _ = ps.hasStrayFile(osd.ID) // FindStrayFiles logs this error before the OSD is stopped
 	if _, err := os.Stat(d.Label.File); errors.Is(err, os.ErrNotExist) {
 		return d, true
 	}
