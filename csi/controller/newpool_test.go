@@ -22,9 +22,8 @@ func (behind) Plan(ctx context.Context, _ clustermap.Site, r *record.Record) err
 }
 
 func TestPoolThatWasJustMadeIsNotRefused(t *testing.T) {
-	var s Server
+	s := New(Config{Backend: behind{}})
 	var r record.Record
-	s.Backend = behind{}
 	if err := s.planPlace(t.Context(), clustermap.Site{}, &r); err != nil || r.PoolID != 7 {
 		t.Errorf("pool %d, %v", r.PoolID, err)
 	}

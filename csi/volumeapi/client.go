@@ -14,7 +14,7 @@ type Client struct{ rpc jsonrpc.Client }
 // NewClient returns a client of the API at socket.
 func NewClient(socket string) *Client {
 	return &Client{jsonrpc.Client{
-		MayRetry: true, HTTP: jsonrpc.NewUnixClient(socket), Peer: "the CSI services",
+		MayRetry: true, HTTP: jsonrpc.NewUnixClient(socket), Peer: "the CSI services", Restart: "run `holdfastd restart`",
 		Absent: "the CSI services do not respond on " + socket + ": `holdfast status` shows what is running",
 	}}
 }

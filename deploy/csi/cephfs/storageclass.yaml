@@ -1,4 +1,4 @@
-# Volumes that many nodes can mount at once. For all parameters, see docs/guides/kubernetes.md.
+# Volumes that many nodes can mount at once. For all parameters, see docs/reference/csi.md.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: holdfast-cephfs}

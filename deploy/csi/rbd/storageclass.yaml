@@ -1,4 +1,4 @@
-# Volumes that one node mounts at a time, or raw block devices. For all parameters, see docs/guides/kubernetes.md.
+# Volumes that one node mounts at a time, or raw block devices. For all parameters, see docs/reference/csi.md.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: holdfast-rbd}

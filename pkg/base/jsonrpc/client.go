@@ -26,6 +26,8 @@ type Client struct {
 	Peer string // names the server in errors: "the agent"
 	// Absent is the message for a server that is not running. It may be empty.
 	Absent string
+	// Restart tells how to replace a server that is too old for a request. It may be empty.
+	Restart string
 	// Classes has the classes of errors in plain text, by their status.
 	Classes map[int]error
 	// MayRetry makes every failure of the connection fault.Unavailable, and also a response of a proxy. Without it, callers can conclude
@@ -131,7 +133,8 @@ func (c Client) refusal(ctx context.Context, response *http.Response) error {
 	case json.Unmarshal(text, &failure) == nil && failure.Message != "":
 		return failure.Err()
 	case response.StatusCode == http.StatusNotFound && bytes.HasPrefix(text, []byte("404")): // of net/http
-		return fault.New(fault.Unsupported, "this request is not supported by %s, which may run an older version: restart it", c.Peer)
+		return fault.New(fault.Unsupported, "this request is not supported by %s, which may run an older version: %s", c.Peer,
+			cmp.Or(c.Restart, "restart it"))
 	case c.Classes[response.StatusCode] != nil:
 		return fault.New(c.Classes[response.StatusCode], "%.4096s", bytes.TrimSpace(text))
 	}

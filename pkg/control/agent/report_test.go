@@ -20,10 +20,9 @@ func TestThePageOffersToWipeOnlyUnusedDisksWithKnownContents(t *testing.T) {
 		"unknown data":         {storage.ReasonData, nil, false},
 		"Rook's encrypted OSD": {storage.ReasonCeph, &storage.OSD{FSID: "f", Encrypted: true}, false},
 	} {
-		var a Agent
-		a.Root = t.TempDir()
+		h := hardware{Config: &Config{Root: t.TempDir()}}
 		d := storage.Disk{ID: "D1", Reasons: []storage.Reason{{Code: c.reason}}, Contents: []storage.Content{{OSD: c.label}}}
-		if got := a.hardware.describeDisk(d, nil, Sight{}).Wipeable; got != c.want {
+		if got := h.describeDisk(d, nil, Sight{}).Wipeable; got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
