@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 	"github.com/holdfast-storage/holdfast/pkg/control/notify/notifytest"
+	"github.com/holdfast-storage/holdfast/pkg/web/model"
 	"github.com/holdfast-storage/holdfast/tests/harness/browser"
 	"github.com/holdfast-storage/holdfast/tests/harness/port"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
@@ -83,6 +84,14 @@ func (u *user) submit(form, button, response string, fields ...string) {
 	}
 }
 
+func (u *user) deleteVolume(name string) {
+	u.t.Helper()
+	u.visit("storage", name)
+	u.PressIn(".tabs a", "Manage")
+	u.Press("Delete volume")
+	u.submit("", "Delete volume", "The volume was deleted", "confirmation", name)
+}
+
 func (u *user) sendMail() {
 	u.visit("settings")
 	u.Toggle("summary", "By mail")
@@ -118,7 +127,8 @@ func (u *user) backUpToREST() {
 	u.PressIn(".tabs a", "Backups")
 	u.Press("Back up to rest now")
 	u.Await("Finished")
-	u.run("backup", "target", "remove", "rest", "--yes")
+	u.visit("confirm?verb=remove-backup-target&target=rest")
+	u.submit("", "Remove target", "The target was removed", "confirmation", "rest")
 	u.addREST("Enter the password of its backups", "")
 	u.addREST("The target was added", password)
 	u.Await("1 volume has a backup, but no schedule")
@@ -130,8 +140,7 @@ func (u *user) restoreSparseFile() {
 	u.must(exec.Command("sh", "-ec", `cd "$0"; truncate -s 200M image; echo end >> image`, u.mount).Run())
 	u.run("volume", "umount", "sparse")
 	u.run("backup", "run", "sparse", "--to", "rest")
-	u.visit("confirm?verb=delete-volume&id=sparse")
-	u.submit("", "Delete volume", "The volume was deleted", "confirmation", "sparse")
+	u.deleteVolume("sparse")
 	u.visit("backup-list?target=rest&name=sparse", "Browse")
 	u.submit("", "Restore as a new volume", "The task has started", "name", "sparse")
 	u.Await("Finished")
@@ -167,8 +176,7 @@ func (u *user) reuseName() {
 		u.submit("", "Take snapshot", "The snapshot was taken", "name", "before")
 	}
 	u.Await("docs-before")
-	u.visit("confirm?verb=delete-volume&id=small")
-	u.submit("", "Delete volume", "The volume was deleted", "confirmation", "small")
+	u.deleteVolume("small")
 	u.run("volume", "create", "small", "--type", "cephfs", "--size", "16MiB")
 	if status := u.run("backup", "status"); strings.Contains(status, "small") {
 		u.t.Errorf("the new volume has the old one's backups:\n%s", status)
@@ -188,12 +196,17 @@ func (u *user) rollBackUnderAForm() {
 
 // unmountHeldVolume plays a container, which has the volume at a path of its own in another mount namespace.
 func (u *user) unmountHeldVolume() {
-	u.run("volume", "mount", "sparse", u.mount)
+	point := filepath.Join(model.MountRoot, "sparse")
+	defer os.Remove(model.MountRoot) // if it is empty
+	defer os.Remove(point)
+	u.visit("storage", "sparse")
+	u.submit("", "Mount below", "The volume was mounted")
 	holder := exec.Command("unshare", "-m", "--propagation=private", "sh", "-ec", `mount --bind "$0" "$1"; echo; exec sleep 600`,
-		u.mount, u.t.TempDir())
+		point, u.t.TempDir())
 	started, err := holder.StdoutPipe()
 	u.must(err)
 	u.must(holder.Start())
+	defer holder.Process.Kill()
 	_, err = started.Read(make([]byte, 1))
 	u.must(err)
 	out, _ := exec.Command(realceph.Binary(u.t, "holdfast"), "--data-dir", u.dir, "volume", "umount", "sparse").CombinedOutput()
@@ -222,14 +235,14 @@ func (u *user) refuseForms() {
 			const html = await (await fetch("events", {method: "POST", body: new URLSearchParams(%q)})).text();
 			return new DOMParser().parseFromString(html, "text/html").querySelector(".banner.bad")?.textContent ?? html;
 		})()`, form))
-		if !strings.Contains(refusal, "Next step") || strings.Contains(refusal, " --") {
+		if !strings.Contains(refusal, "What to do") || strings.Contains(refusal, " --") {
 			u.t.Errorf("%s is refused with: %.500s", form, refusal)
 		}
 	}
 }
 
 func (u *user) stopGateway() {
-	pid := u.pid("rgw")
+	pid := u.pid("rgw.a")
 	if pid == 0 {
 		u.t.Fatalf("the gateway is not running:\n%s", u.run("status"))
 	}
@@ -256,7 +269,7 @@ func (u *user) stopOSD() {
 	if rate := u.figure(`Written\s.*highest (.+)/s`); rate < 512*storage.KiB { // 90 MiB within two minutes
 		u.t.Errorf("the highest rate of writes is %s/s", rate)
 	}
-	const stored = `([\d.]+ \w+) Your data`
+	const stored = `([\d.]+ \w+)\s+your data`
 	u.visit("")
 	before := u.figure(stored)
 	defer hide(u.t, filepath.Join(u.dir, "osd.1"))()
