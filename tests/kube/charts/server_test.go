@@ -169,6 +169,9 @@ func testRetainedVolumes(t *testing.T, s server) {
 	} {
 		s.kubectl(t, fmt.Sprintf(volume, c.name, c.policy, c.namespace), "create", "--filename=-")
 		s.expect(t, c.refusal, "", asOperator, "patch", "persistentvolume", c.name, "--type=merge", retain)
+		if c.refusal == "" { // expect has only tried it
+			s.kubectl(t, "", asOperator, "patch", "persistentvolume", c.name, "--type=merge", retain)
+		}
 		if c.namespace == "storage" {
 			s.expect(t, c.refusal, "", asOperator, "patch", "persistentvolume", c.name, "--type=merge", release)
 		}
