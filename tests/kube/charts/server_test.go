@@ -2,6 +2,7 @@ package charts
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -167,6 +168,7 @@ func testRetainedVolumes(t *testing.T, s server) {
 	for _, c := range []struct{ name, policy, namespace, refusal string }{
 		{"osd", "Delete", "storage", ""}, {"kept", "Retain", "storage", denied}, {"other", "Delete", "default", denied},
 	} {
+		c.name += "-" + strings.ToLower(rand.Text()) // the policies are tested twice on one server
 		s.kubectl(t, fmt.Sprintf(volume, c.name, c.policy, c.namespace), "create", "--filename=-")
 		s.expect(t, c.refusal, "", asOperator, "patch", "persistentvolume", c.name, "--type=merge", retain)
 		if c.refusal == "" { // expect has only tried it
