@@ -100,6 +100,10 @@ func (s *Service) Adopt(
 		return e, err
 	}
 	o.Shares = o.OfVolume(v.Name)
+	known, err := s.Passwords(ctx, trial.Users)
+	if err == nil && d.SMB != nil && !slices.ContainsFunc(d.Users, func(u share.User) bool { return known[u.Name] != "" }) {
+		return e, o.RequireApplied("holdfast") // the share waits for a password, and the rest of the failover must not
+	}
 	return e, o.RequireAvailable("holdfast")
 }
 
