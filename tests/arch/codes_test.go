@@ -17,14 +17,14 @@ import (
 // checkSources matches the files whose checks reach the status, the notifications or the metrics of each kind of cluster.
 var checkSources = map[codes.Kind]*regexp.Regexp{
 	codes.OneMachine: regexp.MustCompile(sharedChecks + machineChecks),
-	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/supervisor/member|/members/|/exposure|/pagecache\.go`),
+	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/supervisor/(\w+/)?member|/members/|/exposure|/pagecache\.go`),
 	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/rook/swap/|/mirror/`),
 }
 
 const (
 	sharedChecks  = `/agent/|/coordinator/|/survey/|/control/admin/|/notify/([^n]|n[^o])`
-	machineChecks = `|/supervisor/([^m]|m[^e]|me[^m])|/machine/(backups|shares|supervisorapi)/|/mirror/|/notify/notifier|` +
-		`/machine/keyrotation/report`
+	machineChecks = `|/supervisor/(installation/|rescuer/|services/|verdict/)?([^m/]|m[^e]|me[^m])[^/]*$|` +
+		`/machine/(backups|shares|supervisorapi)/|/mirror/|/notify/notifier|/machine/keyrotation/report`
 )
 
 func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {

@@ -52,7 +52,8 @@ func TestTypesAndPackagesStaySmall(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if syntax = append(syntax, file); !ast.IsGenerated(file) {
+			syntax = append(syntax, file)
+			if !ast.IsGenerated(file) {
 				lines += files.File(file.Pos()).LineCount()
 			}
 		}
@@ -66,7 +67,8 @@ func TestTypesAndPackagesStaySmall(t *testing.T) {
 		for _, id := range declared.Scope().Names() {
 			if named, isType := declared.Scope().Lookup(id).(*types.TypeName); isType {
 				n := max(types.NewMethodSet(named.Type()).Len(), types.NewMethodSet(types.NewPointer(named.Type())).Len())
-				if checked += n; n > maxMethods {
+				checked += n
+				if n > maxMethods {
 					t.Errorf("%s.%s has %d methods with the promoted ones, and the limit is %d: give a part of its work a type of its own",
 						name, id, n, maxMethods)
 				}

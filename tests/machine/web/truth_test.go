@@ -233,9 +233,10 @@ func (u *user) refuseForms() {
 	} {
 		refusal := browser.Evaluate[string](u.Browser, fmt.Sprintf(`(async () => {
 			const html = await (await fetch("events", {method: "POST", body: new URLSearchParams(%q)})).text();
-			return new DOMParser().parseFromString(html, "text/html").querySelector(".banner.bad")?.textContent ?? html;
+			const banner = new DOMParser().parseFromString(html, "text/html").querySelector(".banner.bad");
+			return (banner?.querySelector("p > b") ? "advised " : "") + (banner?.textContent ?? html);
 		})()`, form))
-		if !strings.Contains(refusal, "What to do") || strings.Contains(refusal, " --") {
+		if !strings.HasPrefix(refusal, "advised") || strings.Contains(refusal, " --") {
 			u.t.Errorf("%s is refused with: %.500s", form, refusal)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 const testDelay = 24 * time.Hour
 
 func mayRetry(f *v1alpha1.BackupFailure, isSlow bool, now time.Time) bool {
-	return retention.Failure{Time: f.Time.Time, Count: max(int(f.Count), 1), IsSlow: isSlow}.MayRetry(now)
+	return retention.Failure{Time: f.Time.Time, Count: max(f.Count, 1), IsSlow: isSlow}.MayRetry(now)
 }
 
 func optionsOf(spec v1alpha1.VolumeProtectionSpec) (options backup.Options) {

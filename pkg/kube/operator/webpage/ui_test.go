@@ -106,7 +106,7 @@ func TestTheBackendServesOnlyItsOwnPage(t *testing.T) {
 		config.GetClientCertificate = store.Client(pki.HTTP, pki.Operator, "").GetClientCertificate
 		transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
 		backend := model.Client{Client: jsonrpc.Client{
-			HTTP: &http.Client{Transport: transport}, URL: "https://" + c.ui.running.Addr().String(),
+			HTTP: &http.Client{Transport: transport}, URL: "https://" + c.ui.running.Addr().String(), MayRetry: true,
 		}}
 		_, err := backend.Act(t.Context(), model.Action{Verb: model.CreateVolume})
 		return err

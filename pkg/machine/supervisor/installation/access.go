@@ -146,10 +146,13 @@ const (
 	// each command.
 	IdleObserveInterval = time.Minute
 	// CountInterval is the shortest pause between two counts of the volumes.
-	CountInterval     = 15 * time.Second
-	MaxObservationAge = time.Second     // a status request polls again if the observation is older than this
-	ObserveTimeout    = 5 * time.Second // timeout of one poll
-	StatusPollTimeout = 2 * time.Second // timeout of a poll for a status request
+	CountInterval = 15 * time.Second
+	// MaxObservationAge is the age of an observation at which a status request polls again.
+	MaxObservationAge = time.Second
+	// ObserveTimeout limits one poll.
+	ObserveTimeout = 5 * time.Second
+	// StatusPollTimeout limits a poll for a status request.
+	StatusPollTimeout = 2 * time.Second
 	// StaleAfter is the age at which an observation no longer counts.
 	StaleAfter = admin.StaleAfter
 )

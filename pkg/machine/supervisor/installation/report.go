@@ -68,6 +68,8 @@ func (a *CephAccess) OSDDump(ctx context.Context) (commands.OSDMap, error) {
 }
 
 type (
-	OSDMap   = commands.OSDMap
+	// OSDMap is the output of `ceph osd dump`.
+	OSDMap = commands.OSDMap
+	// OSDEntry is one OSD in it.
 	OSDEntry = commands.OSD
 )

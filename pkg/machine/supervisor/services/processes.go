@@ -88,41 +88,41 @@ func (ps *Processes) CoordinatorCommand(c installation.CoordinatorState) command
 		ps.movedCoordinators())}
 }
 
-// program is a child's name and command.
-type program struct {
+// Program is a child's name and command.
+type Program struct {
 	Name string
 	Cmd  command.Cmd
 }
 
 // StopOrder returns the groups of children that stop together, in their order.
-func (ps *Processes) StopOrder() [][]program {
-	var coordinators []program
+func (ps *Processes) StopOrder() [][]Program {
+	var coordinators []Program
 	for _, c := range ps.In.Coordinators() {
-		coordinators = append(coordinators, program{ChildCoordinator(c), ps.CoordinatorCommand(c)})
+		coordinators = append(coordinators, Program{ChildCoordinator(c), ps.CoordinatorCommand(c)})
 	}
-	volumes := [][]program{{{child.CSI, ps.csiCommand()}}, {{child.Attach, ps.attachCommand()}}}
+	volumes := [][]Program{{{child.CSI, ps.csiCommand()}}, {{child.Attach, ps.attachCommand()}}}
 	if ps.In.IsClient() {
 		return volumes
 	}
 	// Stop the agent first, because it starts OSDs.
-	order := append([][]program{{{child.Agent, ps.AgentCommand()}}, coordinators}, volumes...)
+	order := append([][]Program{{{child.Agent, ps.AgentCommand()}}, coordinators}, volumes...)
 	if ps.Children.HasRecord(child.Shares) {
-		order = append(order, []program{{child.Shares, ps.In.SharesCommand()}})
+		order = append(order, []Program{{child.Shares, ps.In.SharesCommand()}})
 	}
 	if settings, _ := model.ReadPageSettings(ps.In.Dir); settings.Listen != "" || ps.Children.HasRecord(child.UI) {
-		order = append(order, []program{{child.UI, ps.In.PageConfig().Command(settings)}})
+		order = append(order, []Program{{child.UI, ps.In.PageConfig().Command(settings)}})
 	}
 	if last := ps.In.LastGateway(); last != nil { // even a disabled gateway may have left a process running
-		order = append(order, []program{{gateway.Ref().Name(), gateway.Command(ps.In.Config, *last)}})
+		order = append(order, []Program{{gateway.Ref().Name(), gateway.Command(ps.In.Config, *last)}})
 	}
-	byKind := map[config.Kind][]program{}
+	byKind := map[config.Kind][]Program{}
 	for _, r := range append(ps.In.Daemons(), ps.In.AgentOSDs()...) {
-		byKind[r.Kind] = append(byKind[r.Kind], program{r.Name(), ps.In.Config.Command(r)})
+		byKind[r.Kind] = append(byKind[r.Kind], Program{r.Name(), ps.In.Config.Command(r)})
 	}
 	for _, kind := range []config.Kind{config.MDS, config.OSD, config.Mgr, config.Mon} {
 		order = append(order, byKind[kind])
 	}
-	return slices.DeleteFunc(order, func(g []program) bool { return len(g) == 0 })
+	return slices.DeleteFunc(order, func(g []Program) bool { return len(g) == 0 })
 }
 
 // Processes knows the commands of the machine's children, who may run them, and the order in which they stop.
