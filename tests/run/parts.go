@@ -77,11 +77,11 @@ var concurrent = []string{
 // for them. `go test` starts packages in this order, so the slowest are first: they would otherwise run last, with a CPU idle.
 var computing = []string{
 	"./pkg/placement/...", "./pkg/cli/...", "./pkg/disk/vdisk/...", "./deploy/internal/licenses", "./pkg/backup", "./pkg/backup/browse",
-	"./pkg/backup/restic", "./pkg/backup/retention", "./pkg/ceph/changes", "./pkg/ceph/commands", "./pkg/ceph/config/cephconf",
-	"./pkg/ceph/config/csiuser", "./pkg/ceph/osd/osdhold", "./pkg/ceph/rescue/rookstore", "./pkg/ceph/sizing", "./pkg/control/admin",
-	"./pkg/control/coordinator/fsm", "./pkg/control/notify", "./pkg/control/preflight", "./pkg/control/rollout/...", "./pkg/disk/partition",
-	"./pkg/disk/partition/edit", "./pkg/disk/raid/layout", "./pkg/disk/raid/stack", "./pkg/disk/usb", "./pkg/health", "./pkg/health/alerts",
-	"./pkg/health/codes", "./pkg/health/pgstate", "./pkg/kube/...", "./pkg/machine/backups", "./pkg/machine/bench",
+	"./pkg/backup/restic", "./pkg/backup/retention", "./pkg/backup/schedule", "./pkg/ceph/changes", "./pkg/ceph/commands",
+	"./pkg/ceph/config/cephconf", "./pkg/ceph/config/csiuser", "./pkg/ceph/osd/osdhold", "./pkg/ceph/rescue/rookstore", "./pkg/ceph/sizing",
+	"./pkg/control/admin", "./pkg/control/coordinator/fsm", "./pkg/control/notify", "./pkg/control/preflight", "./pkg/control/rollout/...",
+	"./pkg/disk/partition", "./pkg/disk/partition/edit", "./pkg/disk/raid/layout", "./pkg/disk/raid/stack", "./pkg/disk/usb", "./pkg/health",
+	"./pkg/health/alerts", "./pkg/health/codes", "./pkg/health/pgstate", "./pkg/kube/...", "./pkg/machine/backups", "./pkg/machine/bench",
 	"./pkg/machine/certstore/...", "./pkg/machine/child", "./pkg/machine/clientfile", "./pkg/machine/gateway", "./pkg/machine/keyrotation",
 	"./pkg/machine/members", "./pkg/machine/mounts", "./pkg/machine/roster", "./pkg/machine/settingscopy", "./pkg/machine/shares",
 	"./pkg/machine/volumeops", "./pkg/machine/webpage/...", "./pkg/share/...", "./pkg/web", "./pkg/web/accounts", "./tests/arch",

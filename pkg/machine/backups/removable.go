@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/backup/schedule"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
@@ -44,8 +45,8 @@ func (x repositories) checkRulesKeep(ctx context.Context, name string, found []b
 	return err
 }
 
-func (t target) isLate(rule retention.Rule, last, now time.Time) bool {
-	return rule.Late(last, now) && (!t.Removable || retention.Elapsed(last, now, longAbsence))
+func (t target) isLate(v schedule.Volume, now time.Time) bool {
+	return v.IsLate(now) && (!t.Removable || retention.Elapsed(schedule.WaitingSince(v.Last, v.Since, now), now, longAbsence))
 }
 
 // isConnected reports whether a removable target's directory has its repository. Another disk may be mounted there; it is opened only once.

@@ -13,34 +13,40 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/backup/schedule"
 )
 
 const (
-	testInterval  = 7 * 24 * time.Hour
 	pruneInterval = 24 * time.Hour
 	// A target that hangs must not keep its lease for ever. Prune and check report no progress, so they get a limit for their whole time.
 	stallTimeout       = time.Hour
 	maintenanceTimeout = 24 * time.Hour
 )
 
-func (v volumeState) backupDue(target string, now time.Time) bool {
+// on describes the volume's backups on a target.
+func (v volumeState) on(target string) schedule.Volume {
 	h := v.History[target]
-	return v.Restoring == nil && (v.Backups.Due(h.lastRun(), v.Options.At.Shift(v.local(now))) || h.Error != "") &&
-		retention.Failure{Time: h.Failed, IsSlow: h.Damaged}.MayRetry(now)
+	s := schedule.Volume{
+		Name: v.key(), Rule: v.Backups, At: v.Options.At, Offset: v.Offset, IsPaused: v.Restoring != nil,
+		Since: v.BackupsSince, Last: h.lastRun(), Counted: h.lastRun(), IsTested: !h.Tested.IsZero(),
+	}
+	if h.Error != "" {
+		s.Failure = &retention.Failure{Time: h.Failed, IsSlow: h.Damaged}
+	}
+	return s
 }
 
-// testDue is also true for a volume's first backup, so that a mistake shows at once.
-func (v view) testDue(name string, now time.Time) bool {
-	state, backedUp, untested := v.states[name], false, false
+// due returns a target's scheduled work.
+func (v view) due(name string, now time.Time) schedule.Work {
+	stored := v.states[name]
+	state := schedule.State{Tested: stored.Tested}
+	if stored.TestError != "" || !stored.TestTried.Equal(stored.Tested) { // without an error, the target did not open
+		state.TestFailure = &retention.Failure{Time: stored.TestTried, IsSlow: stored.TestError != ""}
+	}
 	for _, s := range v.scheduledTo(name) {
-		h := s.History[name]
-		backedUp, untested = backedUp || !h.Last.IsZero(), untested || !h.Last.IsZero() && h.Tested.IsZero()
+		state.Volumes = append(state.Volumes, s.on(name))
 	}
-	if state.TestError != "" {
-		return backedUp && retention.Failure{Time: state.TestTried, IsSlow: true}.MayRetry(now)
-	}
-	return backedUp && (untested || retention.Elapsed(state.Tested, now, testInterval)) &&
-		(state.TestTried.Equal(state.Tested) || retention.Elapsed(state.TestTried, now, retention.RetryLimit))
+	return schedule.Next(state, now)
 }
 
 // pruneDue waits for restores, which take no lock in the repository. It leaves a damaged repository unchanged.
@@ -57,8 +63,8 @@ func (v view) restores() bool {
 func (x saver) tendTarget(ctx context.Context, t target, v view) error {
 	x.repositories.reopen(ctx, t, v.states[t.Name])
 	orphaned := v.states[t.Name].Running != nil // if this machine gets the lease
-	due := func(s volumeState) bool { return s.backupDue(t.Name, x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
-	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.testDue(t.Name, x.Now()) || v.pruneDue(t.Name, x.Now())
+	due := func(s volumeState) bool { return s.on(t.Name).IsDue(x.Now()) && x.shouldRun(ctx, t, s, orphaned) }
+	hasWork := slices.ContainsFunc(v.scheduledTo(t.Name), due) || v.due(t.Name, x.Now()).Test || v.pruneDue(t.Name, x.Now())
 	canWork := hasWork && x.reaches(t) && (!t.Removable || x.usb.MayBeConnected(ctx, t.Location) && x.repositories.isConnected(ctx, t))
 	if !orphaned && !canWork {
 		return nil
@@ -81,7 +87,7 @@ func (x saver) tendTarget(ctx context.Context, t target, v view) error {
 		if v.pruneDue(t.Name, x.Now()) {
 			errs = append(errs, x.repositories.prune(ctx, t))
 		}
-		if v.testDue(t.Name, x.Now()) {
+		if v.due(t.Name, x.Now()).Test {
 			_, err := x.test(ctx, t, false, maintenanceTimeout)
 			errs = append(errs, err)
 		}
@@ -98,7 +104,7 @@ func (x saver) shouldRun(ctx context.Context, t target, v volumeState, orphaned 
 		return v.Commands.Machine == x.Machine
 	}
 	h := v.History[t.Name]
-	isOverdue := retention.Elapsed(h.lastRun(), x.Now(), headStart) && v.backupDue(t.Name, x.Now().Add(-headStart))
+	isOverdue := retention.Elapsed(h.lastRun(), x.Now(), headStart) && v.on(t.Name).IsDue(x.Now().Add(-headStart))
 	if t.Machine != "" || orphaned || h.Last.IsZero() || isOverdue {
 		return true
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/backup/schedule"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -68,12 +69,12 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) 
 		if i == 0 {
 			row.Options, row.CommandsLost = s.shownOptions(), s.CommandsLost
 			row.Snapshots, row.LastSnapshot, row.SnapshotError = s.Snapshots.String(), s.lastSnapshot(), s.SnapshotError
-			if row.SnapshotError == "" && s.Snapshots.Late(latest(row.LastSnapshot, s.SnapshotsSince, now), now) {
+			if row.SnapshotError == "" && s.Snapshots.Late(schedule.WaitingSince(row.LastSnapshot, s.SnapshotsSince, now), now) {
 				row.SnapshotError = "the snapshot is overdue"
 			}
 		}
 		if s.isScheduledTo(t) && name != "" {
-			row.Backups, row.Late = s.Backups.String(), t.isLate(s.Backups, latest(h.lastRun(), s.BackupsSince, now), now)
+			row.Backups, row.Late = s.Backups.String(), t.isLate(s.on(name), now)
 			if row.Error = cmp.Or(state.CleanupError, row.Error); row.Error == "" && state.PruneError != "" && !state.Damaged {
 				row.Error = "unused space could not be freed (retried daily, and after `holdfast backup run`): " + state.PruneError
 			}
@@ -105,14 +106,6 @@ func (v volumeState) shownOptions() *statusapi.BackupOptions {
 		o.At, o.UTCOffset = v.Options.At.String(), v.local(time.Time{}).Format("-07:00")
 	}
 	return o
-}
-
-// latest returns the time from which lateness is counted. A rule's start does not count if the clock was ahead then.
-func latest(last, since, now time.Time) time.Time {
-	if last.After(since) || !last.IsZero() && retention.InFuture(since, now) {
-		return last
-	}
-	return since
 }
 
 // unreadableAfter is how long the state may be unreadable before that is a fault of its own.

@@ -90,7 +90,7 @@ func TestProblemsHaveHealthCodes(t *testing.T) {
 func TestFailedBackupIsRetriedAfterAPause(t *testing.T) {
 	v := daily(history{Last: noon.Add(-time.Hour), Error: "full", Failed: noon}).volumes[0]
 	for after, want := range map[time.Duration]bool{time.Minute: false, retention.RetryLimit: true, -24 * time.Hour: true} {
-		if v.backupDue("usb", noon.Add(after)) != want {
+		if v.on("usb").IsDue(noon.Add(after)) != want {
 			t.Errorf("after %s, due is not %v", after, want)
 		}
 	}

@@ -38,7 +38,7 @@ func (x scheduler) findSurplus(ctx context.Context, c ruleChange, all view, requ
 		}
 		found, failed := x.peekBackups(ctx, t)
 		surplus.Early, unread = append(surplus.Early, c.earlyBackups(t, found, x.Now())...), append(unread, failed)
-		next := c.next.local(firstTime(x.Now(), func(at time.Time) bool { return c.next.backupDue(t.Name, at) }))
+		next := c.next.local(firstTime(x.Now(), func(at time.Time) bool { return c.next.on(t.Name).IsDue(at) }))
 		count := backup.CountSurplus(append(found, backup.Backup{Time: next, Volume: c.volume, Scheduled: true}), c.volume, next)
 		if isCounted && (failed == nil || count > 0) {
 			surplus.Backups = &count

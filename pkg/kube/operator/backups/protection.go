@@ -164,11 +164,7 @@ func (p *protection) updateLateness() {
 		} else if claim.ScheduledSince == nil {
 			claim.ScheduledSince = new(metav1.NewTime(now))
 		}
-		last := claim.LastBackup
-		if last == nil {
-			last = claim.ScheduledSince
-		}
-		late := !p.object.Spec.Suspend && !isStandby(*claim) && rule.Late(timeOf(last), now)
+		late := scheduleOf(p.object, *claim).IsLate(now)
 		if late && !claim.BackupLate {
 			message := "claim " + claim.Name + ": " + describeLate(*claim)
 			p.events = append(p.events, event{corev1.EventTypeWarning, v1alpha1.ReasonBackupLate, message})

@@ -6,17 +6,11 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/backup/schedule"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/backupjob"
 )
-
-// testDelay is how long a test that is due yields to backups.
-const testDelay = 24 * time.Hour
-
-func mayRetry(f *v1alpha1.BackupFailure, isSlow bool, now time.Time) bool {
-	return retention.Failure{Time: f.Time.Time, Count: max(f.Count, 1), IsSlow: isSlow}.MayRetry(now)
-}
 
 func optionsOf(spec v1alpha1.VolumeProtectionSpec) (options backup.Options) {
 	if o := spec.BackupOptions; o != nil {
@@ -29,69 +23,48 @@ func optionsOf(spec v1alpha1.VolumeProtectionSpec) (options backup.Options) {
 	return options
 }
 
-// nextRun returns the action and the claims of the run that should start now, or nil. Requests come first, then backups, then the test.
-// Among the backups, the one that has waited longest since its last attempt comes first, so a failing claim does not block the others.
+func failureOf(f *v1alpha1.BackupFailure, isSlow bool) *retention.Failure {
+	if f == nil {
+		return nil
+	}
+	return &retention.Failure{Time: f.Time.Time, Count: max(f.Count, 1), IsSlow: isSlow}
+}
+
+func scheduleOf(p *v1alpha1.VolumeProtection, c v1alpha1.ProtectedClaim) schedule.Volume {
+	return schedule.Volume{
+		Name: c.Name, Rule: RuleOf(p.Spec.Backups), At: optionsOf(p.Spec).At, IsPaused: p.Spec.Suspend || isStandby(c),
+		Since: timeOf(c.ScheduledSince), Last: timeOf(c.LastBackup), Counted: timeOf(c.LastScheduledBackup),
+		Failure: failureOf(c.BackupFailure, p.Status.Repository.Damaged), IsTested: c.LastTest != nil,
+	}
+}
+
+// nextRun returns the action and the claims of the run that should start now, or nil. The user's requests come before the schedule.
 func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 	if p.Spec.Repository == nil {
 		return nil
 	}
-	rule, request := RuleOf(p.Spec.Backups), p.Annotations[v1alpha1.BackupNow]
-	isDamaged := p.Status.Repository.Damaged
-	var backups []*v1alpha1.BackupRun
-	for _, c := range slices.SortedStableFunc(slices.Values(p.Status.Claims), func(a, b v1alpha1.ProtectedClaim) int {
-		return lastAttempt(a).Compare(lastAttempt(b))
-	}) {
-		if isStandby(c) {
-			continue
-		}
-		due := !p.Spec.Suspend && rule.Due(timeOf(c.LastScheduledBackup), optionsOf(p.Spec).At.Shift(now))
-		r := &v1alpha1.BackupRun{Action: backupjob.Backup, Claims: []string{c.Name}, Scheduled: due, Request: request}
-		if request != "" && request != c.BackupRequest {
-			r.Scheduled = false // it must not expire
-			return r
-		}
-		if c.BackupFailure == nil && due || c.BackupFailure != nil && !p.Spec.Suspend && mayRetry(c.BackupFailure, isDamaged, now) {
-			backups = append(backups, r)
-		}
-	}
-	test, urgent := nextTest(p, now)
-	if len(backups) > 0 && !urgent {
-		return backups[0]
-	}
-	return test
-}
-
-func lastAttempt(c v1alpha1.ProtectedClaim) time.Time {
-	if c.BackupFailure != nil {
-		return c.BackupFailure.Time.Time
-	}
-	return timeOf(c.LastBackup)
-}
-
-// nextTest returns the test if it is due: once a week, and after a claim's first backup. An urgent test comes before the backups, which
-// might otherwise never leave a gap.
-func nextTest(p *v1alpha1.VolumeProtection, now time.Time) (test *v1alpha1.BackupRun, urgent bool) {
-	repository, weekly := p.Status.Repository, retention.Rule{Weekly: 1}
-	test = &v1alpha1.BackupRun{Action: backupjob.Test, Request: p.Annotations[v1alpha1.TestNow]}
-	due, last := weekly.Due(timeOf(repository.LastTest), now), timeOf(repository.LastTest)
+	repository := p.Status.Repository
+	state := schedule.State{Tested: timeOf(repository.LastTest), TestFailure: failureOf(repository.TestFailure, true)}
+	next := &v1alpha1.BackupRun{Action: backupjob.Backup, Request: p.Annotations[v1alpha1.BackupNow]}
+	test := &v1alpha1.BackupRun{Action: backupjob.Test, Request: p.Annotations[v1alpha1.TestNow]}
 	for _, c := range p.Status.Claims {
-		if c.LastBackupID != "" {
-			test.Claims, due = append(test.Claims, c.Name), due || c.LastTest == nil
-			if last.IsZero() {
-				last = timeOf(c.ScheduledSince)
-			}
+		if next.Request != "" && next.Request != c.BackupRequest && !isStandby(c) {
+			next.Claims = []string{c.Name} // it is not scheduled, and so does not expire
+			return next
+		}
+		if state.Volumes = append(state.Volumes, scheduleOf(p, c)); c.LastBackupID != "" {
+			test.Claims = append(test.Claims, c.Name)
 		}
 	}
-	if f := repository.TestFailure; f != nil {
-		due, last = mayRetry(f, true, now), f.Time.Time
+	switch due := schedule.Next(state, now); {
+	case len(test.Claims) > 0 && (test.Request != "" && test.Request != repository.TestRequest ||
+		!p.Spec.Suspend && due.Test && (due.TestFirst || len(due.Backups) == 0)):
+		return test
+	case len(due.Backups) == 0:
+		return nil
+	default:
+		i := slices.IndexFunc(state.Volumes, func(v schedule.Volume) bool { return v.Name == due.Backups[0] })
+		next.Claims, next.Scheduled = due.Backups[:1], state.Volumes[i].LacksPeriod(now)
+		return next
 	}
-	switch {
-	case len(test.Claims) == 0:
-		return nil, false
-	case test.Request != "" && test.Request != repository.TestRequest:
-		return test, true
-	case due && !p.Spec.Suspend:
-		return test, now.Sub(last) > testDelay
-	}
-	return nil, false
 }
