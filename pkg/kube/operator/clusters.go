@@ -7,18 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
-	runnables "sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
@@ -28,43 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/keyrotation"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
-	"github.com/holdfast-storage/holdfast/pkg/kube/operator/resources"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
 )
-
-// maxConcurrentClusters is how many clusters are reconciled at the same time.
-const maxConcurrentClusters = 4
-
-func (c *clusterReconciler) setUp(manager ctrl.Manager) error {
-	if err := manager.Add(runnables.RunnableFunc(c.takeOverCSI)); err != nil {
-		return err
-	}
-	return ctrl.NewControllerManagedBy(manager).For(&v1alpha1.CephCluster{}).
-		Owns(&appsv1.Deployment{}).Owns(&appsv1.DaemonSet{}).
-		Watches(&corev1.Service{}, handler.EnqueueRequestsFromMapFunc(requestForCluster)).
-		// ConfigMaps are watched explicitly because they outlive their cluster.
-		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(requestForCluster),
-			builder.WithPredicates(predicate.Funcs{UpdateFunc: isDeleted})).
-		Watches(&corev1.Node{}, handler.EnqueueRequestsFromMapFunc(c.requestAllClusters),
-			builder.WithPredicates(predicate.Funcs{UpdateFunc: observe.NodeChanged})).
-		WatchesRawSource(source.Channel(c.observer.Changes, &handler.TypedEnqueueRequestForObject[*v1alpha1.CephCluster]{})).
-		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentClusters}).
-		Complete(c)
-}
-
-// requestForCluster returns a request for the cluster in an object's label.
-func requestForCluster(_ context.Context, object client.Object) []ctrl.Request {
-	return []ctrl.Request{{NamespacedName: client.ObjectKey{Namespace: object.GetNamespace(), Name: object.GetLabels()[pods.LabelCluster]}}}
-}
-
-// requestAllClusters requests a reconcile of every cluster, because a new node may have disks or room for a monitor.
-func (c *clusterReconciler) requestAllClusters(ctx context.Context, _ client.Object) []ctrl.Request {
-	var list v1alpha1.CephClusterList
-	if err := c.List(ctx, &list, client.InNamespace(c.Namespace)); err != nil {
-		c.Log.Error("list CephClusters", "error", err)
-	}
-	return resources.RequestsFor(&list)
-}
 
 // Reconcile performs the next steps for a cluster, and updates its status.
 func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
@@ -77,7 +34,6 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		return ctrl.Result{}, fmt.Errorf("read the CephCluster: %w", err)
 	}
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
-		c.forget(request.NamespacedName)
 		if err == nil { // the cluster's daemons may still be running
 			return ctrl.Result{}, nil
 		}

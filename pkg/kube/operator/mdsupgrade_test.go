@@ -43,7 +43,7 @@ func (b *realBed) testMDSUpgrade(t *testing.T) {
 	fs.Spec.MetadataServer.ActiveCount, fs.Spec.MetadataServer.ActiveStandby = 2, true
 	s := *b.site
 	b.observer.Assume(name, operatortest.Observed("a"))
-	defer b.observer.Forget(name)
+	defer b.observer.Assume(name, observe.Observation{})
 	images, servers := map[string]string{}, map[string]*os.Process{} // by server
 	for _, image := range []string{"old", "new"} {
 		s.Builder.Image = image

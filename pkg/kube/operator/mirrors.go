@@ -11,11 +11,11 @@ import (
 )
 
 // setUpMirrors adds the controller of MirrorPeers.
-func setUpMirrors(manager ctrl.Manager, api client.Client, c *clusterReconciler) (*mirrors.Controller, error) {
+func setUpMirrors(manager ctrl.Manager, api client.Client, c *currentCluster) (*mirrors.Controller, error) {
 	controller := &mirrors.Controller{
 		API: api, Namespace: c.Namespace, Pod: c.Pod, Dialer: c.Dialer, Log: c.Log,
 		FindCluster: func(ctx context.Context) (found mirrors.Cluster, err error) {
-			_, known, id, err := c.readCluster(ctx)
+			_, known, id, err := c.get().readCluster(ctx)
 			if err == nil {
 				found.FSID = id.FSID
 				found.Endpoint, found.Admin, err = id.Admin(known.Endpoints())

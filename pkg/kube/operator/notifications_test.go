@@ -85,8 +85,10 @@ func TestNotificationsSurviveAMissingSecretAndARestart(t *testing.T) {
 	b.await("the missing Secret holds up two messages", func(s v1alpha1.CephClusterStatus) bool {
 		return isUndelivered(s) && s.Notifications[0].Queued == 2 && strings.Contains(s.Notifications[0].Error, "Secret hook does not exist")
 	})
-	b.notifiers.Forget(name)
-	b.jobs.Wait()
+	b.stop()
+	b.clusterReconciler = newClusterReconciler(t.Context(), b.Config, b.Client)
+	b.observer.Changes = make(chan event.TypedGenericEvent[*v1alpha1.CephCluster], 100)
+	t.Cleanup(b.stop)
 	b.must(b.Create(t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "hook"},
 		Data:       map[string][]byte{"url": []byte(b.hook.Address + "\n"), "ca.crt": []byte(b.hook.CA)},

@@ -26,6 +26,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
@@ -34,8 +35,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/backups"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/rescue"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/resources"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/shares"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
 )
 
@@ -73,17 +77,22 @@ func Run(ctx context.Context, c Config) error {
 	if !imageByFlag {
 		c.Image = own.Containers[0].Image
 	}
-	life, end := context.WithCancel(ctx) // the manager also stops when it loses the leadership
-	clusters := newClusterReconciler(life, c, manager.GetClient())
-	clusters.imageByFlag, clusters.pullSecrets = imageByFlag, own.ImagePullSecrets
-	defer func() { end(); clusters.observer.Wait(); clusters.jobs.Wait() }()
-	if err := setUpTenantKinds(manager, clusters); err != nil {
+	clusters := &currentCluster{Config: c, api: manager.GetClient(), changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
+	tenants, err := setUpTenantKinds(manager, clusters)
+	if err != nil {
 		return err
 	}
+	clusters.build = func() *clusterReconciler {
+		r := newClusterReconciler(ctx, c, clusters.api)
+		r.imageByFlag, r.pullSecrets, r.tenantKinds, r.observer.Changes = imageByFlag, own.ImagePullSecrets, tenants, clusters.changes
+		return r
+	}
+	clusters.reconciler.Store(clusters.build())
+	defer func() { clusters.get().stop() }() // the manager also stops when it loses the leadership
 	if err := clusters.setUp(manager); err != nil {
 		return fmt.Errorf("watch CephClusters: %w", err)
 	}
-	if err := clusters.resources.SetUp(manager); err != nil {
+	if err := resources.SetUp(manager, func() *resources.Controller { return clusters.get().resources }); err != nil {
 		return err
 	}
 	return manager.Start(ctx)
@@ -128,29 +137,34 @@ func newManager(c Config) (ctrl.Manager, error) {
 	return manager, nil
 }
 
-// setUpTenantKinds adds the controllers that read claims in all namespaces, and so need a client without a cache.
-func setUpTenantKinds(manager ctrl.Manager, c *clusterReconciler) error {
+// tenantKinds are the controllers that read claims in all namespaces, and so need a client without a cache. They outlive a CephCluster.
+type tenantKinds struct {
+	backups *backups.Controller
+	shares  *shares.Controller
+}
+
+func setUpTenantKinds(manager ctrl.Manager, c *currentCluster) (t tenantKinds, err error) {
 	api, err := client.New(manager.GetConfig(), client.Options{
 		Scheme: manager.GetScheme(), Mapper: manager.GetRESTMapper(), HTTPClient: manager.GetHTTPClient(),
 	})
 	if err != nil {
-		return fmt.Errorf("reach Kubernetes: %w", err)
+		return t, fmt.Errorf("reach Kubernetes: %w", err)
 	}
 	api = client.WithFieldOwner(api, string(workloads.FieldOwner))
 	copies, err := setUpMirrors(manager, api, c)
 	if err != nil {
-		return err
+		return t, err
 	}
-	if c.backups, err = setUpBackups(manager, api, c.Config, copies); err != nil {
-		return err
+	if t.backups, err = setUpBackups(manager, api, c.Config, copies); err != nil {
+		return t, err
 	}
-	if c.shares, err = setUpShares(manager, api, c); err != nil || c.Pod == "" { // outside a pod, the metrics' port would be the machine's
-		return err
+	if t.shares, err = setUpShares(manager, api, c); err != nil || c.Pod == "" { // outside a pod, the metrics' port would be the machine's
+		return t, err
 	}
 	read := func(ctx context.Context) (metrics.Families, error) {
-		return c.backups.Metrics(ctx, shareChecksOrUnknown(ctx, c.Log, c.shares.Checks)...)
+		return t.backups.Metrics(ctx, shareChecksOrUnknown(ctx, c.Log, t.shares.Checks)...)
 	}
-	return manager.Add(&metricsServer{api: api, namespace: c.Namespace, log: c.Log, read: read})
+	return t, manager.Add(&metricsServer{api: api, namespace: c.Namespace, log: c.Log, read: read})
 }
 
 // ownPod returns the spec of the operator's own pod, which provides the image and the pull secrets. The spec is empty if an image is

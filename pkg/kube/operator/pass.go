@@ -125,7 +125,6 @@ func (p *clusterPass) checkSpec(ctx context.Context) error {
 	if err := p.c.checkOnlyCluster(ctx, p.cluster); err != nil {
 		return conditions.WithReason(v1alpha1.ReasonDuplicateCluster, err)
 	}
-	p.c.claimState(p.cluster)
 	return checkRanges(p.cluster.Spec.Network.Ranges())
 }
 

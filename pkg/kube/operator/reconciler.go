@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
-	"github.com/holdfast-storage/holdfast/pkg/kube/operator/backups"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/disruption"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/keyrotation"
@@ -18,21 +17,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/resources"
-	"github.com/holdfast-storage/holdfast/pkg/kube/operator/shares"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/webpage"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
 	"github.com/holdfast-storage/holdfast/pkg/kube/rook/swap"
 )
 
-// clusterReconciler reconciles CephClusters.
+// clusterReconciler reconciles one CephCluster.
 type clusterReconciler struct {
 	Config
 	client.Client
 	imageState
 	clusterState
+	tenantKinds
 
 	jobs observe.Jobs
 	csi  csiState
+	end  context.CancelFunc
 
 	observer     *observe.Observer
 	workloads    *workloads.Controller
@@ -45,11 +45,9 @@ type clusterReconciler struct {
 	rook         *swap.Controller
 	notifiers    *notifications.Controller
 	ui           *webpage.Controller
-	backups      *backups.Controller
-	shares       *shares.Controller
 }
 
-// imageState has what the operator knows about images, for all clusters.
+// imageState has what the operator knows about images.
 type imageState struct {
 	pullSecrets []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
 	versions    sync.Map                      // Ceph versions, by image
@@ -60,7 +58,6 @@ type imageState struct {
 
 // clusterState has the results of this package's background jobs.
 type clusterState struct {
-	owner          stateOwner
 	waiting        proposals
 	absences       rollout.Absences
 	topology       topologyState
@@ -71,9 +68,10 @@ type clusterState struct {
 	lostVolumes    sync.Map // the last count, by cluster
 }
 
-// newClusterReconciler returns a reconciler whose background work ends with the context.
+// newClusterReconciler returns a reconciler whose background work ends with the context, or with stop.
 func newClusterReconciler(lifetime context.Context, config Config, api client.Client) *clusterReconciler {
-	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}}
+	lifetime, end := context.WithCancel(lifetime)
+	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}, end: end}
 	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
 	c.keys = &keyrotation.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Ceph: c.Ceph}
 	c.workloads = &workloads.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Keys: c.keys}
@@ -98,4 +96,10 @@ func newClusterReconciler(lifetime context.Context, config Config, api client.Cl
 	}
 	c.rook = newRookSwap(c)
 	return c
+}
+
+// stop ends the background work, and waits for it.
+func (c *clusterReconciler) stop() {
+	c.jobs.Stop(c.end)
+	c.observer.Wait()
 }

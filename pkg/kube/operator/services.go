@@ -29,9 +29,9 @@ import (
 // takeOverCSI takes over the CSI services that `kubectl apply -k deploy/` installed. They already use a Ceph cluster, so no CephCluster is
 // needed. No mount is interrupted: kernel mounts do not depend on the pods, and all other mounts are served by the holdfast-csi-attach
 // pods, which are only replaced when they are deleted.
-func (c *clusterReconciler) takeOverCSI(ctx context.Context) error {
+func (c *currentCluster) takeOverCSI(ctx context.Context) error {
 	_ = wait.Until(ctx, observe.RetryInterval, func() (bool, error) { // only fails when ctx is done
-		err := c.runCSI(ctx, false)
+		err := c.get().runCSI(ctx, false)
 		if err != nil && ctx.Err() == nil {
 			c.Log.Error("the operator cannot take over management of the existing CSI services", logging.KeyError, err)
 		}

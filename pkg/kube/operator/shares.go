@@ -28,15 +28,18 @@ import (
 )
 
 // setUpShares adds the controller of Shares.
-func setUpShares(manager ctrl.Manager, api client.Client, c *clusterReconciler) (*shares.Controller, error) {
+func setUpShares(manager ctrl.Manager, api client.Client, c *currentCluster) (*shares.Controller, error) {
 	shares := &shares.Controller{
-		API: api, Namespace: c.Namespace, Log: c.Log, Apply: c.workloads.ApplyObject,
-		FindCluster: func(ctx context.Context) (shares.Cluster, error) { return clusterForShares(ctx, c) },
+		API: api, Namespace: c.Namespace, Log: c.Log,
+		Apply: func(ctx context.Context, object client.Object) error {
+			return c.get().workloads.ApplyObject(ctx, object)
+		},
+		FindCluster: func(ctx context.Context) (shares.Cluster, error) { return clusterForShares(ctx, c.get()) },
 		Emit: func(ctx context.Context, before, after *v1alpha1.Share) {
-			c.workloads.Emit(ctx, "Share", after, workloads.ReadinessChanges(before.Status.Conditions, after.Status.Conditions))
+			c.get().workloads.Emit(ctx, "Share", after, workloads.ReadinessChanges(before.Status.Conditions, after.Status.Conditions))
 		},
 		Warn: func(ctx context.Context, claim *corev1.PersistentVolumeClaim, reason, message string) {
-			c.workloads.EmitAbout(ctx, "v1", "PersistentVolumeClaim", claim,
+			c.get().workloads.EmitAbout(ctx, "v1", "PersistentVolumeClaim", claim,
 				[]workloads.Event{{Type: corev1.EventTypeWarning, Reason: reason, Text: message}})
 		},
 	}

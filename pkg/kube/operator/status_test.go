@@ -257,7 +257,7 @@ func TestARestartOfTheOperatorChangesNoStatus(t *testing.T) {
 func TestAnOldVerdictDoesNotOutliveAFailedReconcile(t *testing.T) {
 	c, show := runningBed(t)
 	show(working())
-	c.observer.Forget(name) // the operator restarts, and the cluster's keys are gone
+	c = newClusterReconciler(stopped(), c.Config, c.Client) // the operator restarts, and the cluster's keys are gone
 	keys := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: "ceph-identity"}}
 	noError(t, c.Patch(t.Context(), keys, client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`))))
 	noError(t, c.Delete(t.Context(), keys))

@@ -209,10 +209,3 @@ func (t *drainHistory) forget(node string) {
 	defer t.mu.Unlock()
 	delete(t.last, node)
 }
-
-// Forget drops the Events and the drains of a deleted cluster.
-func (c *Controller) Forget() {
-	c.drains.mu.Lock()
-	defer c.drains.mu.Unlock()
-	c.drains.last, c.drains.closedAt = nil, nil
-}

@@ -147,10 +147,3 @@ func DialCoordinators(id Identity, monitors []daemon.Monitor) (*coordinatorapi.C
 func ServerOf(certificate, key []byte) (pki.Server, error) {
 	return pki.ParseServer(slices.Concat(certificate, []byte("\n"), key))
 }
-
-// Forget makes the next calls verify all Secrets.
-func (c *Issuer) Forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.checked = nil
-}

@@ -186,12 +186,3 @@ func Unapplied(spec v1alpha1.CephXSpec, status *v1alpha1.CephXStatus) string {
 	}
 	return ""
 }
-
-// Forget drops the requests and warnings of a deleted cluster.
-func (c *Controller) Forget() {
-	c.published.Store(0)
-	c.warnings.Set("", nil)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.checked, c.admitted, c.unused = daemonKeyRequest{}, daemonKeyRequest{}, unusedGenerations{}
-}

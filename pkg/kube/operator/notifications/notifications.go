@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 )
 
-// Controller holds the notifier of each cluster that has had notification targets.
+// Controller holds the notifier of one cluster, once that has had notification targets.
 type Controller struct {
 	client.Client
 	Log      *slog.Logger
@@ -34,15 +34,8 @@ type Controller struct {
 	// Checks returns the health checks that the cluster's status would show for an observation.
 	Checks func(context.Context, *v1alpha1.CephCluster, observe.Observation) []health.Check
 
-	mu  sync.Mutex
-	all map[types.NamespacedName]*runningNotifier
-}
-
-type runningNotifier struct {
-	*notify.Notifier
-
-	stop    context.CancelFunc
-	uid     types.UID
+	mu      sync.Mutex
+	running *notify.Notifier
 	version string // the version of the cluster's spec and test request
 }
 
@@ -52,30 +45,23 @@ func (c *Controller) notifierOf(cluster *v1alpha1.CephCluster) *notify.Notifier 
 	version := fmt.Sprint(cluster.Generation, " ", cluster.Annotations[v1alpha1.NotifyTest])
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if running := c.all[name]; running != nil {
-		if running.uid == cluster.UID {
-			if running.version != version {
-				running.version = version
-				running.Wake()
-			}
-			return running.Notifier
+	if c.running != nil {
+		if c.version != version {
+			c.version = version
+			c.running.Wake()
 		}
-		running.stop() // the cluster was deleted and created again
-		delete(c.all, name)
+		return c.running
 	}
 	if len(cluster.Spec.Notifications) == 0 || c.Jobs.Lifetime.Err() != nil {
 		return nil
 	}
-	ctx, stop := context.WithCancel(c.Jobs.Lifetime)
+	ctx := c.Jobs.Lifetime
 	n := notify.New(notify.Config{
 		Site: approval.Site(name), Store: notifyStore{c.Client, name}, Log: c.Log,
 		Observe: func(ctx context.Context) []notify.Source { return c.notifySources(ctx, name) },
 		Changed: func() { c.Observer.Notify(ctx, name) },
 	})
-	if c.all == nil {
-		c.all = map[types.NamespacedName]*runningNotifier{}
-	}
-	c.all[name] = &runningNotifier{Notifier: n, stop: stop, uid: cluster.UID, version: version}
+	c.running, c.version = n, version
 	c.Jobs.Go(func() { n.Run(ctx) })
 	return n
 }
@@ -181,14 +167,4 @@ func (c *Controller) TestTarget(ctx context.Context, cluster *v1alpha1.CephClust
 		return fault.New(fault.NotFound, "the CephCluster %s has no notification targets: add one to spec.notifications", cluster.Name)
 	}
 	return n.Test(ctx, target)
-}
-
-// Forget ends the deliveries of a deleted cluster.
-func (c *Controller) Forget(name types.NamespacedName) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if running := c.all[name]; running != nil {
-		running.stop()
-		delete(c.all, name)
-	}
 }

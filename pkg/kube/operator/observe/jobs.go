@@ -23,12 +23,11 @@ type Jobs struct {
 }
 
 type job struct {
-	running     bool
-	isForgotten bool
-	version     string
-	finished    string // the version of the last finished run, which err belongs to
-	finishedAt  time.Time
-	err         error
+	running    bool
+	version    string
+	finished   string // the version of the last finished run, which err belongs to
+	finishedAt time.Time
+	err        error
 }
 
 // untilDue returns the time until the job is repeated. It is negative if the job is overdue.
@@ -60,9 +59,6 @@ func (j *Jobs) Do(key, version string, work func(context.Context) error, done fu
 		err := work(j.Lifetime)
 		j.mu.Lock()
 		one.running, one.finished, one.finishedAt, one.err = false, version, time.Now(), err
-		if one.isForgotten {
-			delete(j.all, key)
-		}
 		j.mu.Unlock()
 		done()
 	})
@@ -110,6 +106,14 @@ func (j *Jobs) Forget(key string) {
 // Go runs work that ends with the Lifetime, such as a server.
 func (j *Jobs) Go(work func()) { j.running.Go(work) }
 
+// Stop calls cancel, which must end the Lifetime, and waits for the running work. No job starts afterwards.
+func (j *Jobs) Stop(cancel func()) {
+	j.mu.Lock()
+	cancel()
+	j.mu.Unlock()
+	j.running.Wait()
+}
+
 // Wait returns when no work is running.
 func (j *Jobs) Wait() { j.running.Wait() }
 
@@ -121,17 +125,4 @@ func (j *Jobs) LastError(key string) error {
 		return one.err
 	}
 	return nil
-}
-
-// ForgetAll drops the results of all jobs, and makes them due. The result of a running job is dropped when it ends.
-func (j *Jobs) ForgetAll() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for key, one := range j.all {
-		if one.running {
-			*one = job{running: true, isForgotten: true}
-		} else {
-			delete(j.all, key)
-		}
-	}
 }

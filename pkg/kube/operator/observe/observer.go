@@ -42,7 +42,6 @@ type Observer struct {
 }
 
 type watchedCluster struct {
-	stop          context.CancelFunc
 	to            ceph.Endpoint
 	as            ceph.Credentials
 	upkeep        rollout.Upkeep
@@ -58,9 +57,8 @@ func (o *Observer) Watch(ctx context.Context, name types.NamespacedName, to ceph
 		w.to = to
 		return w.last
 	}
-	ctx, stop := context.WithCancel(ctx)
 	w := o.add(name)
-	w.stop, w.to, w.as = stop, to, as
+	w.to, w.as = to, as
 	o.running.Go(func() { o.run(ctx, name, as, &w.upkeep) })
 	return Observation{}
 }
@@ -70,7 +68,7 @@ func (o *Observer) add(name types.NamespacedName) *watchedCluster {
 	if o.clusters == nil {
 		o.clusters = map[types.NamespacedName]*watchedCluster{}
 	}
-	o.clusters[name] = &watchedCluster{stop: func() {}, upkeep: rollout.Upkeep{Log: o.Log, Omitted: omittedDuties}}
+	o.clusters[name] = &watchedCluster{upkeep: rollout.Upkeep{Log: o.Log, Omitted: omittedDuties}}
 	return o.clusters[name]
 }
 
@@ -232,16 +230,6 @@ func (o *Observer) Notify(ctx context.Context, name types.NamespacedName) {
 	select {
 	case o.Changes <- event.TypedGenericEvent[*v1alpha1.CephCluster]{Object: object}:
 	case <-ctx.Done():
-	}
-}
-
-// Forget stops observing a cluster.
-func (o *Observer) Forget(name types.NamespacedName) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if w := o.clusters[name]; w != nil {
-		w.stop()
-		delete(o.clusters, name)
 	}
 }
 

@@ -3,6 +3,7 @@ package resources
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 
@@ -49,16 +50,14 @@ type Controller struct {
 	// capsMu serializes updates of the CSI users' capabilities, which depend on all file systems and pools.
 	capsMu   sync.Mutex
 	revokeMu sync.Mutex // limits the tool's memory use when many users are deleted at once
+	// cleanupStarted has the time of this operator's first cleanup attempt, by UID.
+	cleanupStarted sync.Map
 }
 
-// SetUp adds the controllers of all kinds.
-func (c *Controller) SetUp(manager ctrl.Manager) error {
-	for _, kind := range []interface{ setUp(ctrl.Manager) error }{
-		Filesystems(c), BlockPools(c), VolumeGroups(c), CephClients(c), ObjectStores(c), ObjectStoreUsers(c), BucketClaims(c),
-	} {
-		if err := kind.setUp(manager); err != nil {
-			return err
-		}
-	}
-	return nil
+// SetUp adds the controllers of all kinds. Each reconcile asks for the Controller of the present CephCluster.
+func SetUp(manager ctrl.Manager, current func() *Controller) error {
+	return errors.Join(
+		setUp(manager, current, Filesystems), setUp(manager, current, BlockPools), setUp(manager, current, VolumeGroups),
+		setUp(manager, current, CephClients), setUp(manager, current, ObjectStores), setUp(manager, current, ObjectStoreUsers),
+		setUp(manager, current, BucketClaims))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -18,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
@@ -58,13 +58,15 @@ type Reconciler[T Resource] struct {
 	quickStart bool
 	// allNamespaces is true if the resources may be in any namespace.
 	allNamespaces bool
-	// cleanupStarted has the time of this operator's first cleanup attempt, by UID.
-	cleanupStarted sync.Map
 }
 
-func (i *Reconciler[T]) setUp(manager ctrl.Manager) error {
+func setUp[T Resource](manager ctrl.Manager, current func() *Controller, kind func(*Controller) *Reconciler[T]) error {
+	i := kind(current())
 	err := ctrl.NewControllerManagedBy(manager).For(i.NewObject(), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&v1alpha1.CephCluster{}, handler.EnqueueRequestsFromMapFunc(i.requestAll)).Complete(i)
+		Watches(&v1alpha1.CephCluster{}, handler.EnqueueRequestsFromMapFunc(i.requestAll)).
+		Complete(reconcile.Func(func(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+			return kind(current()).Reconcile(ctx, request)
+		}))
 	if err != nil {
 		return fmt.Errorf("watch %ss: %w", i.Kind, err)
 	}

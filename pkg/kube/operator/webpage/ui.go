@@ -66,9 +66,6 @@ type Data struct {
 	OpenStore func(context.Context, ceph.Cluster, pods.Cluster, identity.Identity, *v1alpha1.CephObjectStore) (*s3.Store, error)
 }
 
-// Forget closes the port of a deleted cluster's page.
-func (c *Controller) Forget(cluster string) { c.ui.stop(cluster) }
-
 // Reconcile runs or removes the web page, and reports whether to retry soon. It runs even if the rest of the reconcile has failed,
 // because the page is needed most then. Its problems are warnings, because the cluster works without it.
 func (c *Controller) Reconcile(ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) bool {
@@ -91,7 +88,7 @@ func (c *Controller) Reconcile(ctx context.Context, cluster *v1alpha1.CephCluste
 // removeUI deletes the web page's objects. It reads only the cache unless there is something to delete. It keeps the history,
 // which holds the names that users gave to disks.
 func (c *Controller) removeUI(ctx context.Context, cluster *v1alpha1.CephCluster) error {
-	c.ui.stop(cluster.Name)
+	c.ui.stop()
 	objects, name := c.Objects(cluster, ""), model.DeploymentName(cluster.Name)
 	for _, one := range []struct {
 		name string

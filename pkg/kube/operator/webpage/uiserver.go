@@ -55,7 +55,7 @@ func (s *uiServer) serve(c *Controller, cluster *uiCluster) error {
 	defer s.mu.Unlock()
 	if l := s.running; l != nil {
 		was := l.cluster.Load()
-		if was.object.UID == cluster.object.UID && was.id.FSID == cluster.id.FSID && time.Until(l.expires) > identity.RenewBefore {
+		if was.id.FSID == cluster.id.FSID && time.Until(l.expires) > identity.RenewBefore {
 			l.cluster.Store(cluster)
 			return nil
 		}
@@ -92,10 +92,10 @@ func (s *uiServer) serve(c *Controller, cluster *uiCluster) error {
 }
 
 // stop closes the port if it serves the named cluster. It does not wait for requests.
-func (s *uiServer) stop(cluster string) {
+func (s *uiServer) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running != nil && s.running.cluster.Load().object.Name == cluster {
+	if s.running != nil {
 		s.closeListener()
 	}
 }

@@ -14,46 +14,47 @@ import (
 )
 
 // troubledBed is an operator with a warning, a plan, a failed job and a restart that waits.
-func troubledBed(t *testing.T) (c *clusterReconciler, show func() string) {
+func troubledBed(t *testing.T) (clusters *currentCluster, show func() string) {
 	t.Helper()
-	c, reconcile := runningBed(t)
+	c, _ := runningBed(t)
+	clusters = &currentCluster{Config: c.Config, api: c.Client, build: func() *clusterReconciler {
+		return newClusterReconciler(stopped(), c.Config, c.Client)
+	}}
+	clusters.reconciler.Store(c)
 	show = func() string {
-		status, _ := reconcile(working())
-		return fmt.Sprintf("%+v", status)
+		clusters.get().observer.Assume(name, working())
+		_, err := clusters.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
+		noError(t, err)
+		return fmt.Sprintf("%+v", operatortest.Cluster(t, c).Status)
 	}
 	show()
 	c.configWarnings.Set("", []string{"earlier warning"})
 	c.waiting.set(name, []v1alpha1.ProposedPlan{{ID: "earlier plan"}})
 	finishOptions(t, c, working(), fault.New(fault.Invalid, "earlier failure"))
 	c.workloads.Restarts.RecordWait("ceph-mds-files-a", "earlier decision")
-	return c, show
+	return clusters, show
 }
 
-func TestANewClusterOfTheSameNameInheritsNothing(t *testing.T) {
+func TestNewClusterOfTheSameNameInheritsNothing(t *testing.T) {
 	for _, seesDeletion := range []bool{true, false} {
-		c, show := troubledBed(t)
+		clusters, show := troubledBed(t)
+		c := clusters.get()
 		earlier := operatortest.Cluster(t, c)
 		noError(t, c.Delete(t.Context(), earlier))
 		if seesDeletion {
-			_, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
+			_, err := clusters.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 			noError(t, err)
-			c.moduleWarnings.Set("", []string{"earlier job that was still running"})
 		}
-		next := &v1alpha1.CephCluster{ObjectMeta: metaOf(name.Name), Spec: earlier.Spec}
-		noError(t, c.Create(t.Context(), next))
-		noError(t, (&clusterPass{c: c, cluster: next}).checkSpec(t.Context())) // later steps would clear the decision anyway
-		if reason := c.workloads.Restarts.WhyWaiting("ceph-mds-files-a"); reason != "" {
-			t.Errorf("deletion seen: %t; a restart waits because %s", seesDeletion, reason)
-		}
-		if status := show(); strings.Contains(status, "earlier") {
+		noError(t, c.Create(t.Context(), &v1alpha1.CephCluster{ObjectMeta: metaOf(name.Name), Spec: earlier.Spec}))
+		if status := show(); strings.Contains(status, "earlier") || clusters.get() == c {
 			t.Errorf("deletion seen: %t; the status is %s", seesDeletion, status)
 		}
 	}
 }
 
-func TestTheDeletionOfASecondClusterLeavesTheFirstAlone(t *testing.T) {
-	c, show := troubledBed(t)
-	_, err := c.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: name.Namespace, Name: "second"}})
+func TestDeletionOfASecondClusterLeavesTheFirstAlone(t *testing.T) {
+	clusters, show := troubledBed(t)
+	_, err := clusters.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: name.Namespace, Name: "second"}})
 	noError(t, err)
 	status := show()
 	for _, want := range []string{"earlier warning", "earlier plan", "earlier failure"} {
