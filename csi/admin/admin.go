@@ -44,8 +44,8 @@ type Volumes interface {
 // Records reports on volumes, and maintains them.
 type Records interface {
 	Inventory(ctx context.Context) (volumeapi.Inventory, error)
-	// CheckedInventory also checks the data of all snapshots.
-	CheckedInventory(ctx context.Context) (volumeapi.Inventory, error)
+	// CheckedInventory also checks the data of the snapshots. With a volume's ID, it has only that volume and its snapshots.
+	CheckedInventory(ctx context.Context, volume string) (volumeapi.Inventory, error)
 	// Lookup and Count do not read all records.
 	Lookup(ctx context.Context, q volumeapi.Query) (volumeapi.Inventory, error)
 	Count(ctx context.Context) (volumeapi.Counts, error)

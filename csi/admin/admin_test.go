@@ -26,7 +26,7 @@ func (d *driver) Inventory(context.Context) (volumeapi.Inventory, error) {
 	return volumeapi.Inventory{Records: []volumeapi.Record{{Name: "볼륨", ID: volume}}, Problems: []string{"c2 is away"}}, nil
 }
 
-func (d *driver) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
+func (d *driver) CheckedInventory(ctx context.Context, _ string) (volumeapi.Inventory, error) {
 	return d.Inventory(ctx)
 }
 

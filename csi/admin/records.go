@@ -22,7 +22,7 @@ func (s *Server) records(r *http.Request) (volumeapi.Inventory, error) {
 func recordsOf(c Controller, r *http.Request) (volumeapi.Inventory, error) {
 	if query := r.URL.Query(); !query.Has("name") {
 		if query.Get("condition") == "true" {
-			return c.CheckedInventory(r.Context())
+			return c.CheckedInventory(r.Context(), query.Get("of"))
 		}
 		return c.Inventory(r.Context())
 	}

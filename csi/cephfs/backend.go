@@ -143,13 +143,13 @@ func (b *Backend) Present(ctx context.Context, site clustermap.Site, records []*
 func (b *Backend) PresentIn(
 	ctx context.Context, site clustermap.Site, records []*record.Record, places record.Places[record.Location],
 ) []error {
-	existing := make([]error, len(records))
+	existing, snapshots := make([]error, len(records)), record.Places[string]{} // a later call may have newer snapshots
 	for i, r := range records {
 		if r.ReadOnly {
 			continue
 		}
 		if r.Kind == record.KindSnapshot {
-			existing[i] = record.Presence(snapshotPresent(ctx, site, r))
+			existing[i] = snapshots.Presence(r.Origin.Volume, r.BackendName(), func() ([]string, error) { return snapshotsBeside(ctx, site, r) })
 			continue
 		}
 		existing[i] = places.Presence(record.Location{Name: r.Context["fsName"], Inner: r.Group}, r.BackendName(), func() ([]string, error) {
@@ -168,17 +168,17 @@ func listSubvolumes(ctx context.Context, site clustermap.Site, r *record.Record)
 	return list, err
 }
 
-// snapshotPresent looks for a snapshot in the subvolume and group that it was taken in.
-func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record) (bool, error) {
+// snapshotsBeside lists the snapshots of the subvolume and group that a snapshot was taken in.
+func snapshotsBeside(ctx context.Context, site clustermap.Site, r *record.Record) ([]string, error) {
 	from, name, err := source(ctx, site, r)
 	if err != nil {
-		return false, err // fail even if the file system is gone: an administrator must decide
+		return nil, err // fail even if the file system is gone: an administrator must decide
 	}
 	list, err := from.Snapshots(ctx, name)
 	if errors.Is(err, fault.NotFound) {
-		return false, nil
+		return nil, nil
 	}
-	return slices.Contains(list, r.BackendName()), err
+	return list, err
 }
 
 // checkNotRenamed fails if the volume's file system was renamed. Its subvolumes then still exist, under the new name.

@@ -96,10 +96,10 @@ func (cat *catalog) eachSite(ctx context.Context, fn func(clustermap.Site) error
 
 // Inventory returns every record of the driver, on every cluster in the cluster map.
 func (ad *Admin) Inventory(ctx context.Context) (volumeapi.Inventory, error) {
-	return ad.inventory(ctx, false)
+	return ad.inventory(ctx, false, "")
 }
 
-func (ad *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Inventory, error) {
+func (ad *Admin) inventory(ctx context.Context, checked bool, volume string) (volumeapi.Inventory, error) {
 	var found volumeapi.Inventory
 	problems, err := ad.eachSite(ctx, func(site clustermap.Site) error {
 		all, err := ad.read(ctx, site)
@@ -110,6 +110,14 @@ func (ad *Admin) inventory(ctx context.Context, checked bool) (volumeapi.Invento
 		names := map[string]string{}
 		for _, k := range all.list {
 			addNames(names, k.record, site.Entry.ID)
+		}
+		if name := names[volume]; volume != "" {
+			all.list = slices.DeleteFunc(all.list, func(k storedRecord) bool {
+				r := k.record
+				isSnapshot := r.Kind == record.KindSnapshot && r.Origin != nil && (r.Origin.Handle == volume || name != "" &&
+					names[r.Origin.Handle] == name)
+				return !isSnapshot && (r.Kind != record.KindVolume || r.Name != name)
+			})
 		}
 		described := make([]volumeapi.Record, len(all.list))
 		group, describing := errgroup.WithContext(ctx)

@@ -89,7 +89,7 @@ func TestLostSnapshotIsReported(t *testing.T) {
 	b.must(t, err)
 	expectCondition := func(abnormal, lost bool) {
 		t.Helper()
-		all, err := b.Admin.CheckedInventory(t.Context())
+		all, err := b.Admin.CheckedInventory(t.Context(), "")
 		b.must(t, err)
 		c := all.Records[slices.IndexFunc(all.Records, func(r volumeapi.Record) bool { return r.Kind == "snapshot" })].Condition
 		if c == nil || c.Abnormal != abnormal || c.Lost != lost {

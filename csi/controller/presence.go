@@ -1,7 +1,10 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -13,9 +16,10 @@ import (
 // presenceChecks is the number of snapshots that are checked concurrently.
 const presenceChecks = 8
 
-// CheckedInventory is like Inventory, and also checks that the data of each ready snapshot exists.
-func (ad *Admin) CheckedInventory(ctx context.Context) (volumeapi.Inventory, error) {
-	return ad.inventory(ctx, true)
+// CheckedInventory is like Inventory, and also checks that the data of each ready snapshot exists. With a volume's ID, it returns only
+// that volume and its snapshots.
+func (ad *Admin) CheckedInventory(ctx context.Context, volume string) (volumeapi.Inventory, error) {
+	return ad.inventory(ctx, true, volume)
 }
 
 // addSnapshotConditions sets the Condition of the described snapshots. After a timeout, it marks the remaining ones as unknown, because
@@ -24,20 +28,33 @@ func (ad *Admin) addSnapshotConditions(ctx context.Context, list []storedRecord,
 	var checks errgroup.Group
 	var timedOut atomic.Pointer[error]
 	checks.SetLimit(presenceChecks)
+	bySource := map[string][]int{} // one listing serves all snapshots of a volume
 	for i, k := range list {
-		if r := k.record; described[i].ID == "" || r.Kind != record.KindSnapshot || r.State != record.Ready || r.GroupSnapshot != "" {
-			continue
+		if r := k.record; described[i].ID != "" && r.Kind == record.KindSnapshot && r.State == record.Ready && r.GroupSnapshot == "" {
+			source := cmp.Or(r.Origin, &record.Origin{}).Handle
+			bySource[source] = append(bySource[source], i)
 		}
+	}
+	for _, group := range bySource {
 		checks.Go(func() error {
-			if err := timedOut.Load(); err != nil {
-				described[i].Condition = snapshotCondition(false, *err)
-				return nil
+			var records []*record.Record
+			for _, i := range group {
+				records = append(records, list[i].record)
 			}
-			missing, err := ad.missing(ctx, k)
-			if err != nil && !isLastingRefusal(err) {
-				timedOut.Store(&err)
+			presence := slices.Repeat([]error{*cmp.Or(timedOut.Load(), new(error))}, len(group))
+			if presence[0] == nil {
+				presence = ad.Backend.Present(ctx, list[group[0]].site, records)
 			}
-			described[i].Condition = snapshotCondition(missing, err)
+			for n, i := range group {
+				missing, err := false, presence[n]
+				if errors.Is(err, record.ErrMissing) {
+					missing, err = ad.missing(ctx, list[i])
+				}
+				if err != nil && !isLastingRefusal(err) {
+					timedOut.Store(&err)
+				}
+				described[i].Condition = snapshotCondition(missing, err)
+			}
 			return nil
 		})
 	}

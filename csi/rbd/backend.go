@@ -171,10 +171,10 @@ func (b *Backend) Present(ctx context.Context, site clustermap.Site, records []*
 func (b *Backend) PresentIn(
 	ctx context.Context, site clustermap.Site, records []*record.Record, places record.Places[record.Location],
 ) []error {
-	existing := make([]error, len(records))
+	existing, snapshots := make([]error, len(records)), record.Places[string]{} // a later call may have newer snapshots
 	for i, r := range records {
 		if r.Kind == record.KindSnapshot {
-			existing[i] = record.Presence(snapshotPresent(ctx, site, r))
+			existing[i] = snapshots.Presence(r.Origin.Volume, r.SnapshotName(), func() ([]string, error) { return snapshotsBeside(ctx, site, r) })
 			continue
 		}
 		at := record.Location{ID: r.PoolID, Inner: r.Context["radosNamespace"]}

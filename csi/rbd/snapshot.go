@@ -118,23 +118,24 @@ func (b *Backend) DeleteSnapshot(ctx context.Context, site clustermap.Site, r *r
 	return err
 }
 
-// snapshotPresent checks for a snapshot on its image or that image's tombstone.
-func snapshotPresent(ctx context.Context, site clustermap.Site, r *record.Record) (exists bool, err error) {
-	wanted := r.SnapshotName()
+// snapshotsBeside lists the snapshots of a snapshot's image, or of that image's tombstone.
+func snapshotsBeside(ctx context.Context, site clustermap.Site, r *record.Record) (names []string, err error) {
 	from, err := sourceOf(ctx, site, r)
 	if errors.Is(err, errNoPool) {
-		return false, nil
+		return nil, nil
 	}
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	err = from.withEitherName(func(image string) error {
 		list, err := from.images.Snapshots(ctx, image)
-		exists = slices.ContainsFunc(list, func(s ceph.ImageSnapshot) bool { return s.Name == wanted })
+		for _, s := range list {
+			names = append(names, s.Name)
+		}
 		return err
 	})
 	if errors.Is(err, fault.NotFound) {
-		return false, nil
+		return nil, nil
 	}
-	return exists, err
+	return names, err
 }

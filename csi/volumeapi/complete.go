@@ -3,6 +3,7 @@ package volumeapi
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -21,9 +22,10 @@ func (c *Client) AllRecords(ctx context.Context) ([]Record, error) {
 	return c.allRecords(ctx, PathRecords)
 }
 
-// CheckedRecords is like AllRecords, and also returns the Condition of each ready snapshot.
-func (c *Client) CheckedRecords(ctx context.Context) ([]Record, error) {
-	return c.allRecords(ctx, PathRecords+"?condition=true")
+// CheckedRecords is like AllRecords, and also returns the Condition of each ready snapshot. With a volume's ID, it may leave out all but
+// that volume and its snapshots.
+func (c *Client) CheckedRecords(ctx context.Context, volume string) ([]Record, error) {
+	return c.allRecords(ctx, PathRecords+"?condition=true&of="+url.QueryEscape(volume))
 }
 
 func (c *Client) allRecords(ctx context.Context, path string) ([]Record, error) {

@@ -1,6 +1,7 @@
 package volumecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ type Snapshot struct {
 
 // snapshotsOf lists snapshots, filtered by driver and volume. An empty value disables that filter.
 func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver, volumeID string) ([]Snapshot, error) {
-	all, err := c.Admin().CheckedRecords(ctx)
+	all, err := c.Admin().CheckedRecords(ctx, volumeID)
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +63,7 @@ func snapshotsOf(ctx context.Context, c *csiclient.Client, driver storage.Driver
 		}
 		list = append(list, Snapshot(volumeops.SnapshotOf(r)))
 	}
+	slices.SortFunc(list, func(a, b Snapshot) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Name, b.Name)) })
 	return list, nil
 }
 
@@ -116,7 +118,7 @@ func snapshotCreate() *cobra.Command {
 func snapshotList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list [VOLUME]", Short: "List the snapshots of one volume or of all volumes",
-		Long:    "The list includes snapshots of deleted volumes.",
+		Long:    "The oldest snapshot comes first. The list includes snapshots of deleted volumes.",
 		Example: "  holdfast volume snapshot list\n  holdfast volume snapshot list data",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
 		RunE: func(cmd *cobra.Command, args []string) error {
