@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -74,10 +75,11 @@ type Service struct {
 type shared struct {
 	Config
 
-	links *links
-	meter meter
-	known lastView
-	loop  wait.Loop
+	links  *links
+	meter  meter
+	known  lastView
+	loop   wait.Loop
+	tended sync.Map // a tended for each mirror
 	// admitting keeps two new copies from getting the same name, or exceeding their limit together.
 	admitting sync.Mutex
 }
@@ -111,6 +113,12 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 		s.Log.Debug("could not read the mirrors", logging.KeyError, err)
 		return
 	}
+	s.tended.Range(func(key, _ any) bool {
+		if name, _ := key.(string); !slices.Contains(v.Mirrors, name) {
+			s.tended.Delete(key)
+		}
+		return true
+	})
 	for _, m := range v.mirrors {
 		if s.hasLocalWork(m) {
 			s.startLocalWork(ctx, jobs, m)
@@ -131,7 +139,7 @@ func (s *Service) pass(ctx context.Context, jobs *sync.WaitGroup) {
 			case <-ctx.Done():
 				return
 			}
-			err := s.withSession(ctx, func(x *session) error { return x.withMirror(ctx, m.key(), false, (*job).tend) })
+			err := s.withSession(ctx, func(x *session) error { return x.tendUnlessIdle(ctx, v, m) })
 			if err != nil && ctx.Err() == nil && !errors.Is(err, fault.Busy) {
 				s.Log.Debug("could not update a mirror", logging.KeyName, m.Volume, logging.KeyError, err)
 			}

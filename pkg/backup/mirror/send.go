@@ -31,6 +31,12 @@ func (j *job) period() retention.Rule {
 	return cmp.Or(j.m.Protection.Schedule, j.Schedule(j.m.driver(), j.m.Volume).Shortest(), fallback)
 }
 
+func (j *job) isDue() bool {
+	newest := j.m.newest()
+	return len(j.m.Repairs) > 0 || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
+		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
+}
+
 // tendPrimary runs a transfer if one is due. It takes no snapshot while the peer is away, so none pile up.
 func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if err := j.save(ctx, func(m *mirror) { m.Period, m.Locked = j.period(), false }); err != nil {
@@ -44,9 +50,7 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 	if err := j.deleteSuperseded(ctx); err != nil {
 		return err
 	}
-	newest := j.m.newest()
-	isDue := isByHand || len(j.m.Repairs) > 0 || newest.Time.Before(j.m.Requested) && j.m.Requested.Before(j.Now()) ||
-		!j.m.Protection.IsSuspended && (!last(j.usable()).Common || j.m.Period.Due(newest.Time, j.Now()))
+	newest, isDue := j.m.newest(), isByHand || j.isDue()
 	other, err := j.askPeerInPass(ctx)
 	if err != nil && isDue {
 		return j.report(ctx, err)
