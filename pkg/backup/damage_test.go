@@ -81,7 +81,7 @@ func TestEveryCommandReportsTheDamageThatItMeets(t *testing.T) {
 			}
 			errs := map[string]error{"restore": RestoreFiles(t.Context(), repo, b, t.TempDir()), "samples": testSamples(t.Context(), repo, b)}
 			_, errs["restore a path"] = RestorePath(t.Context(), repo, b, "a", t.TempDir())
-			_, _, errs["find"] = Find(t.Context(), repo, b, "a", 1)
+			_, _, errs["find"] = Search(t.Context(), repo, []Backup{b}, "a", 1)
 			_, errs["test"] = testAll(t, repo)
 			_, errs["prune"] = Prune(t.Context(), repo)
 			result, err := save(t, repo, daily(1), volumeWith(t, "a"))

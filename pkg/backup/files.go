@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 )
 
-func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
+func (s *saver) saveFiles(ctx context.Context) error {
 	dir := pathid.Resolve(s.Source) // restic compares the patterns with this path
 	root := filepath.Join(dir, DataDir)
 	before, err := os.Stat(root)
@@ -32,7 +32,7 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 	if err = cmp.Or(err, checkReplayed(root)); err != nil {
 		return err
 	}
-	parent, reason := s.findParent(ctx, root, earlier)
+	parent, reason := s.findParent(ctx, root, s.earlier)
 	if reason != nil {
 		s.result.ReadAll = strings.ReplaceAll(reason.Error(), "\n", "; ")
 	}
@@ -45,25 +45,35 @@ func (s *saver) saveFiles(ctx context.Context, earlier []Backup) error {
 		from.Also, s.result.snapshot = []string{IndexFile}, s.Snapshot
 	}
 	found, scanErr := s.scanFiles(ctx, root, decider) // restic's report of unreadable files is more complete
+	if scanErr == nil {
+		scanErr = s.expect(root, found, version)
+	}
 	if scanErr != nil {
 		parent = nil
 	}
 	if err := cmp.Or(s.writeFiles(ctx, from, parent, &found), scanErr); err != nil {
 		return err
 	}
-	if s.result.samples, err = found.picks.sample(root, s.result.Size); err != nil {
-		return err
-	}
 	if after, err := os.Stat(root); err != nil || !os.SameFile(before, after) {
 		return fault.New(fault.Aborted, "the volume's snapshot was unmounted during the backup")
 	}
-	s.result.Empty, s.result.traits = s.result.Files == 0, found.traits
+	s.result.Empty = s.result.Files == 0
+	return nil
+}
+
+// expect reads the samples, and predicts the tags of the result. If they are right, the backup needs no run of restic of its own to get
+// them.
+func (s *saver) expect(root string, found scan, version restic.Version) (err error) {
+	r := &s.result
+	r.traits, r.FileCount, r.FileBytes = found.traits, new(int64(found.picks.seen)), &found.bytes
 	if !version.KeepsLinks() && found.traits.links > 0 {
-		s.result.traits.links, s.result.traits.lostLinks = 0, found.traits.links
+		r.traits.links, r.traits.lostLinks = 0, found.traits.links
 		s.warn("restic %s does not store %s exactly, such as %s (a target that is not UTF-8, or extended attributes): install restic 0.16 "+
 			"or later", version, plural.Count(int(found.traits.links), "symbolic link"), Printable(found.link))
 	}
-	return nil
+	r.samples, err = found.picks.sample(root, found.bytes)
+	s.expected = r.resultTags()
+	return err
 }
 
 // writeFiles skips the unchanged files of the parent, which may be nil. It reads all files if restic may have skipped a wrong one.

@@ -18,6 +18,8 @@ type contents struct {
 	unfinished []Backup
 	// untagged has the tags that each backup with a receipt still lacks, by its ID.
 	untagged map[string][]string
+	// mispredicted has the tags of those backups that their receipts correct.
+	mispredicted map[string][]string
 	// strayReceipts are those whose snapshots are gone.
 	strayReceipts []string
 }
@@ -28,7 +30,7 @@ func load(ctx context.Context, repo restic.Repository) (contents, error) {
 }
 
 func sortOut(snapshots []restic.Snapshot) contents {
-	c := contents{untagged: map[string][]string{}}
+	c := contents{untagged: map[string][]string{}, mispredicted: map[string][]string{}}
 	slices.SortStableFunc(snapshots, func(a, b restic.Snapshot) int { return a.Time.Compare(b.Time) })
 	receipts, tagged, present := map[string]restic.Snapshot{}, map[string]bool{}, map[string]bool{}
 	for _, s := range snapshots {
@@ -59,6 +61,11 @@ func sortOut(snapshots []restic.Snapshot) contents {
 		case pending && vouched:
 			c.untagged[s.ID] = slices.DeleteFunc(slices.Clone(receipt.Tags), func(t string) bool {
 				return t == tagReceipt || t == tag(receiptFor, s.ID)
+			})
+			c.mispredicted[s.ID] = slices.DeleteFunc(slices.Clone(s.Tags), func(old string) bool {
+				name, _, _ := strings.Cut(old, "=")
+				return name != "files" && name != "size" ||
+					!slices.ContainsFunc(receipt.Tags, func(t string) bool { return t != old && strings.HasPrefix(t, name+"=") })
 			})
 			s.Tags = slices.Concat(s.Tags, c.untagged[s.ID])
 			add(s, s.ID)

@@ -105,25 +105,3 @@ func Matcher(pattern string) func(name string) bool {
 	pattern = fold(path.Clean(pattern))
 	return func(name string) bool { return name != "/" && matchesPath(pattern, fold(name[1:])) }
 }
-
-// Find returns the entries that match a pattern of Matcher.
-// It stops after limit entries, and then reports that there are more.
-func Find(ctx context.Context, repo restic.Repository, b Backup, pattern string, limit int) (found []restic.Entry, more bool, err error) {
-	matches := Matcher(pattern)
-	listing, stop := context.WithCancel(ctx)
-	defer stop()
-	err = b.Entries(listing, repo, "/", true, func(e restic.Entry) {
-		if !matches(e.Path) {
-			return
-		}
-		if more = len(found) == limit; more {
-			stop()
-		} else {
-			found = append(found, e)
-		}
-	})
-	if more {
-		err = ctx.Err()
-	}
-	return found, more, err
-}

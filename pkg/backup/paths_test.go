@@ -62,12 +62,12 @@ func TestFilesAreListedAndFound(t *testing.T) {
 		"tax.pdf": "/docs/Tax.pdf /docs/old/tax.pdf", "/docs/*.pdf": "/docs/Tax.pdf", "old/*": "/docs/old/tax.pdf", "[1].txt": "/docs/[1].txt",
 		composed: "/" + decomposed, "data": "", "/tax.pdf": "",
 	} {
-		if found, more, err := Find(t.Context(), repo, b, pattern, 2); err != nil || more || pathsOf(found) != want {
-			t.Errorf("%q finds %q: %v", pattern, pathsOf(found), err)
+		if found, more, err := Search(t.Context(), repo, []Backup{b}, pattern, 2); err != nil || more || pathsOf(entriesOf(found)) != want {
+			t.Errorf("%q finds %q: %v", pattern, pathsOf(entriesOf(found)), err)
 		}
 	}
-	if found, more, err := Find(t.Context(), repo, b, "*", 2); err != nil || !more || len(found) != 2 {
-		t.Errorf("with a limit: %q, %v, %v", pathsOf(found), more, err)
+	if found, more, err := Search(t.Context(), repo, []Backup{b}, "*", 2); err != nil || !more || len(found) != 2 {
+		t.Errorf("with a limit: %q, %v, %v", pathsOf(entriesOf(found)), more, err)
 	}
 }
 
@@ -158,4 +158,34 @@ func FuzzPatternsAndNames(f *testing.F) {
 			t.Errorf("%q is shown as %q", name, text)
 		}
 	})
+}
+
+func entriesOf(found []Match) (entries []restic.Entry) {
+	for _, m := range found {
+		entries = append(entries, m.Entry)
+	}
+	return entries
+}
+
+func TestBroadenLosesNoMatch(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"Tax*.PDF": "tax*.pdf", "/a/b?": "b*", "cafe\u0301": "caf*", "!x": "*x", "a[bc]d": "a*", "é[": "*", "a\xffb": "a*", "/": "*", "..": "*",
+	} {
+		if got := broaden(pattern); got != want {
+			t.Errorf("%q became %q, not %q", pattern, got, want)
+		}
+	}
+}
+
+func TestSearchFindsARenamedDirectoryAndPrefersTheFirstBackups(t *testing.T) {
+	repo, dir := newRepository(t), volumeWith(t, "reports/a")
+	older := mustSave(t, repo, Request{Source: dir}).Backup
+	must(t, os.Rename(filepath.Join(dir, DataDir, "reports"), filepath.Join(dir, DataDir, "archive")))
+	newer := mustSave(t, repo, Request{Source: dir}).Backup
+	for pattern, want := range map[string]Backup{"reports": older, "archive": newer, "a": newer} {
+		found, _, err := Search(t.Context(), repo, []Backup{newer, older}, pattern, 1)
+		if len(found) != 1 || found[0].Backup != want.ID {
+			t.Errorf("%s: %+v, %v", pattern, found, err)
+		}
+	}
 }

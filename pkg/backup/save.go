@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,74 +99,42 @@ type saver struct {
 
 	repo   restic.Repository
 	result Result
+	err    error
 	// written are the snapshots of this run. The last one is the backup.
-	written   []string
+	written []string
+	// expected are the tags of the result that these snapshots have already.
+	expected  []string
+	earlier   []Backup // of the volume
 	indexSize storage.Bytes
 }
 
-// Save backs up a volume, and then removes the scheduled backups that the rule does not keep, and the remains of failed runs. Only one Save
-// of a volume may run at a time.
-//
-// The backup is good if the result has an ID, even if the removal then fails. The error may contain restic.ErrDamaged in either case.
+// Save is a Batch of one volume.
 func Save(ctx context.Context, repo restic.Repository, request Request) (Result, error) {
-	s := &saver{Request: request, repo: repo, result: Result{Backup: request.Backup}}
-	if s.Policy == nil {
-		s.Policy = func() Policy { return Policy{Keep: s.Backup.Volume.Backups} }
-	}
-	if s.Progress == nil {
-		s.Progress = func(Progress) {}
-	}
-	before, err := s.load(ctx, repo)
+	b, err := Begin(ctx, repo)
 	if err != nil {
 		return Result{}, err
 	}
-	earlier := slices.DeleteFunc(slices.Clone(before.backups), func(old Backup) bool { return !old.Volume.Same(s.Backup.Volume) })
-	if err := s.store(ctx, earlier); err != nil {
-		if ctx.Err() == nil {
-			_ = repo.WithoutWaiting().Forget(ctx, s.written...) // otherwise the next backup removes them
-		}
-		return Result{}, errors.Join(err, s.result.Damage)
-	}
-	now, err := s.complete(ctx, before)
-	if err != nil {
-		return Result{}, errors.Join(err, s.result.Damage)
-	}
-	s.noteEmptiness(earlier)
-	err = s.expire(ctx, now)
-	return s.result, err
-}
-
-// load lists the repository. Damage does not stop the backup.
-func (s *saver) load(ctx context.Context, repo restic.Repository) (contents, error) {
-	c, err := load(ctx, repo)
-	if errors.Is(err, restic.ErrDamaged) {
-		s.result.Damage, err = cmp.Or(s.result.Damage, err), nil
-	}
-	return c, err
+	stored := b.Store(ctx, request)
+	b.Commit(ctx, stored.Progress)
+	return stored.Result()
 }
 
 func (s *saver) isDamaged() bool { return s.result.Damage != nil || s.Policy().Damaged }
 
-// store writes the backup's snapshot, and makes sure that the repository has all of its data.
-func (s *saver) store(ctx context.Context, earlier []Backup) (err error) {
+func (s *saver) store(ctx context.Context) error {
 	if s.Backup.Volume.Raw {
-		err = s.saveDevice(ctx)
-	} else {
-		err = s.saveFiles(ctx, earlier)
+		return s.saveDevice(ctx)
 	}
-	if err != nil {
-		return err
-	}
-	s.Progress(Progress{Step: Checking})
-	if err = s.repo.CheckStructure(ctx); errors.Is(err, restic.ErrDamaged) {
-		s.result.Damage, err = cmp.Or(s.result.Damage, err), nil
-	}
-	if err != nil || !s.isDamaged() {
-		return err
+	return s.saveFiles(ctx)
+}
+
+func (s *saver) readBackIfDamaged(ctx context.Context, progress func(Progress)) error {
+	if !s.isDamaged() {
+		return nil
 	}
 	// The backup may share damaged data, and restic does not tell which snapshots are affected. One damaged old backup must not prevent all
 	// new ones.
-	read := &counter{report: func(n storage.Bytes) { s.Progress(Progress{Step: ReadingBack, Done: n}) }}
+	read := &counter{report: func(n storage.Bytes) { progress(Progress{Step: ReadingBack, Done: n}) }}
 	if err := s.repo.WithoutCache().Dump(ctx, s.snapshot(), "/", read); err != nil {
 		return fmt.Errorf("the new backup cannot be read back: %w", err)
 	}
@@ -179,7 +146,7 @@ func (s *saver) snapshot() string { return s.written[len(s.written)-1] }
 // write runs restic, and adds its figures to the result.
 func (s *saver) write(ctx context.Context, from restic.Source, total storage.Bytes) (restic.Summary, error) {
 	from.Host, from.Time, from.Limit = host, s.Backup.Time, s.Backup.Volume.Options.BandwidthLimit
-	from.Tags = append([]string{tagPending}, s.Backup.tags()...)
+	from.Tags = slices.Concat([]string{tagPending}, s.Backup.tags(), s.expected)
 	summary, err := s.repo.Backup(ctx, from, func(p restic.Progress) { s.Progress(Progress{Saving, p.Bytes, max(total, p.TotalBytes)}) })
 	if len(from.Also) > 0 { // the index is not one of the volume's files
 		summary.Files, summary.Bytes = max(0, summary.Files-1), max(0, summary.Bytes-s.indexSize)
@@ -193,53 +160,34 @@ func (s *saver) write(ctx context.Context, from restic.Source, total storage.Byt
 	return summary, err
 }
 
-// complete turns the snapshot into a backup, and returns the repository's contents with it.
-func (s *saver) complete(ctx context.Context, before contents) (contents, error) {
-	tags := s.result.resultTags()
-	err := markComplete(ctx, s.repo, s.snapshot(), tags)
-	s.result.AppendOnly = errors.Is(err, restic.ErrAppendOnly)
-	switch {
-	case errors.Is(err, fault.Busy):
-		s.warn("another restic had locked the repository, so nothing has expired, and the tag complete was left to the next backup or test. " +
-			"Holdfast can restore the backup without it")
-		s.result.AppendOnly, err = before.refusesDeletions(), s.writeReceipt(ctx, tags)
-	case err == nil || s.result.AppendOnly:
-		err = nil
-		before.catchUp(ctx, s.repo)
+// tagChange returns the tags of the result that the snapshot lacks, and those that it has wrongly.
+func (s *saver) tagChange() (add, remove []string) {
+	without := func(list, others []string) []string {
+		return slices.DeleteFunc(slices.Clone(list), func(t string) bool { return slices.Contains(others, t) })
 	}
-	if err != nil {
-		return contents{}, err
-	}
-	now, err := s.load(ctx, s.repo.WithoutCache())
-	i := slices.IndexFunc(now.backups, func(b Backup) bool { return b.HasID(s.snapshot()) })
-	if i < 0 {
-		return now, cmp.Or(err, fault.New(fault.Aborted, "the backup could not be marked as complete; the storage may be full"))
-	}
-	s.result.Backup = now.backups[i]
-	return now, nil
+	return without(s.result.resultTags(), s.expected), without(s.expected, s.result.resultTags())
 }
 
-func markComplete(ctx context.Context, repo restic.Repository, id string, tags []string) error {
-	return repo.Retag(ctx, id, append([]string{tagFormat, tagComplete}, tags...), []string{tagPending})
+func markComplete(ctx context.Context, repo restic.Repository, add, remove []string, ids ...string) error {
+	return repo.Retag(ctx, append([]string{tagFormat, tagComplete}, add...), append([]string{tagPending}, remove...), ids...)
 }
 
 // catchUp tags the backups that have a receipt instead. They are valid either way, so a failure does not matter.
 func (c contents) catchUp(ctx context.Context, repo restic.Repository) {
 	for id, tags := range c.untagged {
-		if err := markComplete(ctx, repo.WithoutWaiting(), id, tags); errors.Is(err, fault.Busy) {
+		if err := markComplete(ctx, repo.WithoutWaiting(), tags, c.mispredicted[id], id); errors.Is(err, fault.Busy) {
 			return
 		}
 	}
 }
 
-func (s *saver) writeReceipt(ctx context.Context, tags []string) error {
-	c, err := s.load(ctx, s.repo)
+func (s *saver) writeReceipt(ctx context.Context, c contents, tags []string) error {
 	i := slices.IndexFunc(c.unfinished, func(b Backup) bool { return b.HasID(s.snapshot()) })
 	if i < 0 {
-		return cmp.Or(err, restic.Damaged("the new snapshot has disappeared from the repository"))
+		return restic.Damaged("the new snapshot has disappeared from the repository")
 	}
 	id := c.unfinished[i].ID // restic 0.14 has reported only its start
-	_, err = s.repo.Backup(ctx, restic.Source{
+	_, err := s.repo.Backup(ctx, restic.Source{
 		Name: "receipt.txt", Stream: strings.NewReader("Snapshot " + id + " is a complete backup.\n"), Host: host, Time: s.Backup.Time,
 		Tags: append([]string{tagReceipt, tag(receiptFor, id)}, tags...),
 	}, func(restic.Progress) {})
@@ -250,21 +198,18 @@ func (s *saver) warn(format string, args ...any) {
 	s.result.Warnings = append(s.result.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (s *saver) noteEmptiness(earlier []Backup) {
-	last := s.result.LastWithFiles(earlier)
+func (s *saver) noteEmptiness() {
+	last := s.result.LastWithFiles(s.earlier)
 	s.result.Emptied = last != nil
 	if last == nil {
 		return
 	}
 	s.result.Wiped = s.Backup.Scheduled &&
-		!slices.ContainsFunc(earlier, func(b Backup) bool { return b.Empty && !b.Scheduled && !b.Time.Before(last.Time) })
+		!slices.ContainsFunc(s.earlier, func(b Backup) bool { return b.Empty && !b.Scheduled && !b.Time.Before(last.Time) })
 }
 
-func (s *saver) expire(ctx context.Context, now contents) error {
-	if s.result.AppendOnly || s.isDamaged() || now.untagged[s.result.ID] != nil { // older versions cannot see a backup with a receipt
-		return nil
-	}
-	ids := slices.Clone(now.strayReceipts)
+// surplus returns the snapshots of the volume that are no longer needed, and whether backups are among them.
+func (s *saver) surplus(now contents) (ids []string, hasBackups bool) {
 	for _, b := range now.unfinished {
 		if b.Volume.Same(s.Backup.Volume) {
 			ids = append(ids, b.ID)
@@ -278,17 +223,7 @@ func (s *saver) expire(ctx context.Context, now contents) error {
 			ids = append(ids, b.related...)
 		}
 	}
-	err := forget(ctx, s.repo.WithoutWaiting(), ids)
-	switch {
-	case errors.Is(err, fault.Busy) && len(old) > 0:
-		s.warn("another restic had locked the repository, so the expiry was left to the next backup")
-	case errors.Is(err, restic.ErrAppendOnly):
-		s.result.AppendOnly = true
-	case !errors.Is(err, fault.Busy):
-		s.result.Removed = len(ids)
-		return err
-	}
-	return nil
+	return ids, len(old) > 0
 }
 
 // expired returns the IDs of a volume's backups that are no longer needed once it has the new one. Backups without files, as of a volume

@@ -24,6 +24,7 @@ type scan struct {
 	// doubtful are the files that must be read although their times equal those in the parent. Paths are relative to the root.
 	doubtful  []string
 	unchanged int64 // the number of files that may be skipped
+	bytes     storage.Bytes
 	picks     picker
 	traits    traits
 	link      string // one of the links that traits counts
@@ -88,6 +89,7 @@ func (r *scan) add(name string, stat *unix.Stat_t, v verdict) {
 	}
 	file := candidate{name: name, size: storage.Bytes(stat.Size), changed: time.Unix(stat.Ctim.Unix())}
 	r.picks.offer(file)
+	r.bytes += file.size
 	switch v {
 	case modified:
 	case doubtful:

@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
+	"time"
 )
 
 // RepairCache removes the files that a power cut has damaged in a cache directory, because restic does not sync them. With a damaged
@@ -41,4 +44,41 @@ func isIntact(path string) bool {
 	sum := sha256.New()
 	_, err = io.Copy(sum, file)
 	return err == nil && hex.EncodeToString(sum.Sum(nil)) == filepath.Base(path)
+}
+
+// Downloads is a second cache, which has only the snapshot and index files that Repository.Fresh has recently read from the storage.
+//
+// The files never change, because they are named after their content. The only question is whether the storage still has them intact.
+type Downloads struct {
+	Dir string // nothing else may use it
+
+	mu      sync.Mutex
+	emptied time.Time
+}
+
+// downloadLife is how long a download shows that the storage has a file intact. It is shorter than the shortest schedule, so that each
+// round of backups reads all files.
+const downloadLife = 30 * time.Minute
+
+// Fresh runs a reading command that must notice damaged snapshot and index files. The usual cache would hide them, also those that restic
+// has just written. Without Downloads, it reads all files from the storage.
+func (r Repository) Fresh(read func(Repository) error) error {
+	d := r.Downloads
+	if d == nil {
+		return read(r.WithoutCache())
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.emptied) > downloadLife {
+		if cmp.Or(os.RemoveAll(d.Dir), os.MkdirAll(d.Dir, 0o700)) != nil {
+			return read(r.WithoutCache())
+		}
+		d.emptied = time.Now()
+	}
+	r.CacheDir = d.Dir
+	err := read(r)
+	if err != nil { // restic may have kept a damaged file
+		d.emptied = time.Time{}
+	}
+	return err
 }

@@ -86,7 +86,9 @@ func (r Repository) CheckStructure(ctx context.Context) error {
 		if err != nil || r.CacheDir == "" {
 			return err
 		}
-		return r.WithoutCache().read(ctx, "", command.Cmd{Args: []string{"list", "blobs", "--no-lock"}, Stdout: io.Discard})
+		return r.Fresh(func(r Repository) error {
+			return r.read(ctx, "", command.Cmd{Args: []string{"list", "blobs", "--no-lock"}, Stdout: io.Discard})
+		})
 	}
 	if err := check(); !errors.Is(err, ErrDamaged) {
 		return err

@@ -29,11 +29,12 @@ import (
 type Repository struct {
 	Runner command.Runner
 	// Location and Password override the process's own environment, unless Location is empty.
-	Location string
-	Password storage.Secret
-	Env      []string // NAME=VALUE, such as the keys of S3
-	Flags    []string // global flags, such as --cacert=FILE
-	CacheDir string   // "" disables the cache
+	Location  string
+	Password  storage.Secret
+	Env       []string   // NAME=VALUE, such as the keys of S3
+	Flags     []string   // global flags, such as --cacert=FILE
+	CacheDir  string     // "" disables the cache
+	Downloads *Downloads // may be nil
 	// IsUntrusted confines restic's writes, because it names its cache after the repository's ID, which a forged repository can make a path.
 	IsUntrusted bool
 	// Host replaces the machine's name in the locks, if this process may do that. restic removes the live lock of another machine with the

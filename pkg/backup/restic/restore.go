@@ -63,6 +63,9 @@ func (v Version) RestoresHoles() bool { return v.Major > 0 || v.Minor >= 15 }
 // ExcludesAttributes reports whether a restore can leave out extended attributes.
 func (v Version) ExcludesAttributes() bool { return v.Major > 0 || v.Minor >= 18 }
 
+// FindsAllDirectories reports whether `restic find` also reports a directory whose content it has seen under another name.
+func (v Version) FindsAllDirectories() bool { return v.Major > 0 || v.Minor >= 17 }
+
 // KeepsLinks reports whether symbolic links keep targets that are not UTF-8, and their extended attributes.
 func (v Version) KeepsLinks() bool { return v.Major > 0 || v.Minor >= 16 }
 

@@ -65,13 +65,14 @@ func (r Repository) Snapshots(ctx context.Context) (list []Snapshot, err error) 
 	return nil, fault.New(fault.Unavailable, "the snapshots change while restic lists them: %s", summarize(string(warnings.data)))
 }
 
-// Retag changes a snapshot's tags, which gives it a new ID. restic only warns if it cannot write, so the caller must check the result. If
-// the server refuses deletions, the error is ErrAppendOnly, and the snapshot exists with both its old and its new tags.
+// Retag changes the tags of snapshots, which gives them new IDs. restic only warns if it cannot write, so the caller must check the result.
+// If the server refuses deletions, the error is ErrAppendOnly, and one snapshot exists with both its old and its new tags.
 //
 // Retag does not wait for processes that only read or add data. restic before 0.17 can work beside them, and otherwise the error is
 // fault.Busy.
-func (r Repository) Retag(ctx context.Context, id string, add, remove []string) error {
-	return r.besideReaders(ctx, Repository.delete, "tag", "--add="+strings.Join(add, ","), "--remove="+strings.Join(remove, ","), id)
+func (r Repository) Retag(ctx context.Context, add, remove []string, ids ...string) error {
+	args := append([]string{"tag", "--add=" + strings.Join(add, ","), "--remove=" + strings.Join(remove, ",")}, ids...)
+	return r.besideReaders(ctx, Repository.delete, args...)
 }
 
 // Forget removes snapshots. Prune frees their space.

@@ -139,6 +139,7 @@ func (x repositories) openNewTarget(ctx context.Context, r backupapi.AddRequest)
 	if err := x.saveTarget(ctx, t); err != nil {
 		return added, err
 	}
+	x.downloads.Delete(t.Name)
 	// It may have moved. The next backup also corrects these.
 	_ = x.editTarget(ctx, t.Name, func(s *targetState) { s.OnSystemDisk, s.Free = false, freeSpace(t.Location) })
 	if old.Repository != "" {

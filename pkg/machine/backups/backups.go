@@ -93,6 +93,7 @@ type machine struct {
 	// commanding is held for reading while commands run, so that a file that is in use is not taken for a stale one.
 	commanding sync.RWMutex
 	repairs    sync.Map // a *sync.Once for each cache directory
+	downloads  sync.Map // a *restic.Downloads for each target on a server
 	otherDisks sync.Map // see isConnected
 
 	browsing sync.Mutex
@@ -215,7 +216,7 @@ func (s *Service) withSession(ctx context.Context, do func(context.Context, *ses
 	defer client.Close()
 	x := newSession(&access{machine: s.machine, store: st, csi: client, progress: func(string) {}, refresh: s.refresh})
 	err = do(ctx, x)
-	if x.changed {
+	if x.changed.Load() {
 		_, _ = s.refresh(ctx) // the next pass tries again
 	}
 	if err != nil && ctx.Err() != nil {

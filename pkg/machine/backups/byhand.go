@@ -19,49 +19,59 @@ func (x saver) runByHand(ctx context.Context, request backupapi.RunRequest) (sav
 		return nil, err
 	}
 	defer x.wake.Wake() // for the first test
-	for _, v := range volumes {
-		one, failed := x.runVolume(ctx, request, v)
-		if one.ID != "" {
-			saved = append(saved, one)
-		}
-		err = errors.Join(err, failed)
+	targetOf := func(v volumeState) string { return cmp.Or(request.Target, v.Target) }
+	for len(volumes) > 0 {
+		name := targetOf(volumes[0])
+		var group []volumeState
+		volumes = slices.DeleteFunc(volumes, func(v volumeState) bool {
+			if on := v.Commands.Machine; on != "" && on != x.Machine {
+				err = errors.Join(err,
+					fault.New(fault.Precondition, "the backups of volume %s have commands on %s: run this command there", v.Name, on))
+				return true
+			}
+			if targetOf(v) == name {
+				group = append(group, v)
+			}
+			return targetOf(v) == name
+		})
+		more, moved, failed := x.runTo(ctx, request, name, group)
+		saved, volumes, err = append(saved, more...), append(volumes, moved...), errors.Join(err, failed)
 	}
 	return saved, err
 }
 
-// runVolume follows the rule that the volume has when its turn comes.
-func (x saver) runVolume(ctx context.Context, request backupapi.RunRequest, v volumeState) (saved backupapi.Saved, err error) {
-	if on := v.Commands.Machine; on != "" && on != x.Machine {
-		return saved, fault.New(fault.Precondition, "the backups of volume %s have commands on %s: run this command there", v.Name, on)
+// runTo follows the rule that each volume has when its turn comes. It returns those whose rule has another target by then.
+func (x saver) runTo(
+	ctx context.Context, request backupapi.RunRequest, name string, volumes []volumeState,
+) (saved []backupapi.Saved, moved []volumeState, err error) {
+	if len(volumes) == 0 {
+		return nil, nil, nil
 	}
-	t, err := x.repositories.findTarget(ctx, cmp.Or(request.Target, v.Target))
+	t, err := x.repositories.findTarget(ctx, name)
 	if err != nil {
-		return saved, err
+		return nil, nil, err
 	}
-	var hasMoved bool
-	err = x.repositories.awaitTarget(ctx, t, func(ctx context.Context) (err error) {
-		if v, err = x.reload(ctx, v); err != nil || request.Volume == "" && v.Backups.IsZero() {
+	isWanted := func(v volumeState) bool {
+		hasMoved := cmp.Or(request.Target, v.Target, t.Name) != t.Name
+		if hasMoved {
+			moved = append(moved, v)
+		}
+		return !hasMoved && (request.Volume != "" || !v.Backups.IsZero())
+	}
+	err = x.repositories.awaitTarget(ctx, t, func(ctx context.Context) error {
+		turns, err := round{x, t, false, isWanted}.run(ctx, volumes)
+		state, unknown := load[targetState](context.WithoutCancel(ctx), x.store, targetKey(t.Name))
+		for _, one := range turns {
+			if one.result.ID != "" {
+				saved = append(saved, backupapi.Saved{Result: one.result, Target: t.Name, TargetDamaged: state.Damaged})
+			}
+		}
+		if err = cmp.Or(err, unknown); err != nil || state.PruneError == "" {
 			return err
 		}
-		if hasMoved = cmp.Or(request.Target, v.Target, t.Name) != t.Name; !hasMoved {
-			saved, err = x.backUpByHand(ctx, t, v)
-		}
-		return err
+		return x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
 	})
-	if hasMoved && err == nil {
-		return x.runVolume(ctx, request, v)
-	}
-	return saved, err
-}
-
-func (x saver) backUpByHand(ctx context.Context, t target, v volumeState) (backupapi.Saved, error) {
-	result, err := x.backUp(ctx, t, v, false)
-	state, unknown := load[targetState](context.WithoutCancel(ctx), x.store, targetKey(t.Name))
-	saved := backupapi.Saved{Result: result, Target: t.Name, TargetDamaged: state.Damaged}
-	if err = cmp.Or(err, unknown); err != nil || state.PruneError == "" {
-		return saved, err
-	}
-	return saved, x.editTarget(ctx, t.Name, func(s *targetState) { s.Pruned = time.Time{} }) // the user may have fixed the cause
+	return saved, moved, err
 }
 
 func (x saver) volumesToRun(ctx context.Context, request backupapi.RunRequest) (list []volumeState, err error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 )
 
 func fileOf(e restic.Entry, b backupapi.Backup) backupapi.File {
@@ -65,25 +67,16 @@ func (x restorer) files(ctx context.Context, request backupapi.FilesRequest) (fi
 
 // adviseOnPath adds the newest older backup that has a path to the error of one that lacks it.
 func (x restorer) adviseOnPath(ctx context.Context, missing error, b backupapi.Backup, name string, all []backupapi.Backup) error {
-	var unread error
-	for _, older := range slices.Backward(all) {
-		if older.ID == b.ID || older.Time.After(b.Time) || older.Volume.Name != b.Volume.Name || older.Volume.Type != b.Volume.Type {
-			continue
-		}
-		x.say("searching the backup of %s", older.Time.Local().Format("2006-01-02 15:04 MST"))
-		err := x.read(ctx, older, func(repo restic.Repository) error {
-			_, _, err := backup.Lookup(ctx, repo, older.Backup, name)
-			return err
-		})
-		switch {
-		case err == nil:
-			return errors.Join(fmt.Errorf("%w; the backup of %s has it: use --id %s", missing,
-				older.Time.Local().Format("2006-01-02 15:04 MST"), older.ShortID()), unread)
-		case ctx.Err() != nil:
-			return missing
-		case !errors.Is(err, backup.ErrNoPath) && unread == nil:
-			unread = fmt.Errorf("search backup %s: %w", older.ShortID(), err)
-		}
+	older := slices.DeleteFunc(slices.Clone(all), func(other backupapi.Backup) bool {
+		return other.ID == b.ID || other.Time.After(b.Time) || other.Volume.Name != b.Volume.Name || other.Volume.Type != b.Volume.Type
+	})
+	files, _, unread := x.search(ctx, older, path.Clean("/"+name))
+	if ctx.Err() != nil {
+		return missing
+	}
+	if i := slices.IndexFunc(files, func(f backupapi.File) bool { return backup.SameName(f.Path, name) }); i >= 0 {
+		return errors.Join(fmt.Errorf("%w; the backup of %s has it: use --id %.8s", missing,
+			files[i].BackupTime.Local().Format("2006-01-02 15:04 MST"), files[i].Backup), unread)
 	}
 	return errors.Join(fmt.Errorf("%w; paths start at the volume's root, and `%s` searches by name", missing,
 		x.Command("backup", "find", b.Volume.Name, backup.Printable(path.Base(name)))), unread)
@@ -92,34 +85,39 @@ func (x restorer) adviseOnPath(ctx context.Context, missing error, b backupapi.B
 // maxFound limits the results of a search.
 const maxFound = 10000
 
-// find searches all matching backups, newest first. If one cannot be read, it returns the results of the others with the error.
+// find searches all matching backups. If one cannot be read, it returns the results of the others with the error.
 func (x restorer) find(ctx context.Context, request backupapi.FilesRequest) ([]backupapi.File, error) {
 	all, err := x.repositories.list(ctx, request.Query)
 	if len(all) == 0 {
 		return nil, errors.Join(err, fault.New(fault.NotFound, "no backup matches: `%s` shows all backups", x.Command("backup", "list")))
 	}
-	files := []backupapi.File{}
-	for i, b := range slices.Backward(all) {
-		x.say("searching backup %d of %d", len(all)-i, len(all))
-		var more bool
-		failed := x.read(ctx, b, func(repo restic.Repository) (err error) {
-			var found []restic.Entry
-			found, more, err = backup.Find(ctx, repo, b.Backup, string(request.Path), maxFound-len(files))
-			for _, e := range found {
-				files = append(files, fileOf(e, b))
-			}
-			return err
-		})
-		if failed != nil {
-			err = errors.Join(err, fmt.Errorf("search backup %s: %w", b.ShortID(), failed))
-		}
-		if more {
-			return files, errors.Join(err,
-				fault.New(fault.Range, "the search stopped after %d results: use a narrower pattern, --id or --at", maxFound))
-		}
-		if ctx.Err() != nil {
-			break
-		}
+	files, more, failed := x.search(ctx, all, string(request.Path))
+	if more {
+		failed = errors.Join(failed, fault.New(fault.Range, "the search stopped after %d results: use a narrower pattern, --id or --at",
+			maxFound))
 	}
-	return files, err
+	return files, errors.Join(err, failed)
+}
+
+// search takes the backups oldest first, and returns the matches newest first.
+func (x restorer) search(ctx context.Context, all []backupapi.Backup, pattern string) (files []backupapi.File, more bool, err error) {
+	byTarget := map[string][]backup.Backup{}
+	byID := map[string]backup.Backup{}
+	for _, b := range slices.Backward(all) {
+		byTarget[b.Target], byID[b.ID] = append(byTarget[b.Target], b.Backup), b.Backup
+	}
+	files = []backupapi.File{}
+	for _, name := range slices.Sorted(maps.Keys(byTarget)) {
+		x.say("searching %s on target %s", plural.Count(len(byTarget[name]), "backup"), name)
+		err = errors.Join(err, x.read(ctx, backupapi.Backup{Target: name}, func(repo restic.Repository) error {
+			found, hasMore, err := backup.Search(ctx, repo, byTarget[name], pattern, maxFound)
+			for _, m := range found {
+				files = append(files, fileOf(m.Entry, backupapi.Backup{Backup: byID[m.Backup], Target: name}))
+			}
+			more = more || hasMore
+			return err
+		}))
+	}
+	slices.SortStableFunc(files, func(a, b backupapi.File) int { return b.BackupTime.Compare(a.BackupTime) })
+	return files[:min(len(files), maxFound)], more || len(files) > maxFound, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
@@ -41,8 +42,14 @@ func (x repositories) listReadable(ctx context.Context, q backupapi.Query) (list
 		return list, err
 	}
 	list.backups = []backupapi.Backup{}
-	for _, t := range targets {
-		found, failed := x.backupsOn(ctx, t)
+	byTarget, failures := make([][]backup.Backup, len(targets)), make([]error, len(targets))
+	var listings sync.WaitGroup
+	for i, t := range targets { // hung targets cost one timeout together
+		listings.Go(func() { byTarget[i], failures[i] = x.backupsOn(ctx, t) })
+	}
+	listings.Wait()
+	for i, t := range targets {
+		found, failed := byTarget[i], failures[i]
 		for _, b := range found {
 			if q.Matches(b) && strings.HasPrefix(b.Volume.Cluster, q.Cluster) {
 				list.backups = append(list.backups, backupapi.Backup{Backup: b, Target: t.Name, OtherCluster: b.Volume.Cluster != x.FSID})

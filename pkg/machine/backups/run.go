@@ -73,16 +73,19 @@ func (x saver) tendTarget(ctx context.Context, t target, v view) error {
 		if v, err = x.view(ctx); err != nil || !x.reaches(t) || t.Removable && !canWork { // another machine may have done the work
 			return err
 		}
-		var errs []error
-		for _, listed := range slices.DeleteFunc(v.scheduledTo(t.Name), func(s volumeState) bool { return !due(s) }) {
-			s, err := x.reload(ctx, listed)
-			if err == nil && s.isScheduledTo(t) && due(s) {
-				_, err = x.backUp(ctx, t, s, true)
+		var waiting []volumeState
+		for _, key := range v.due(t.Name, x.Now()).Backups {
+			if s := v.volumes[slices.IndexFunc(v.volumes, func(s volumeState) bool { return s.key() == key })]; due(s) {
+				waiting = append(waiting, s)
 			}
-			errs = append(errs, err)
 		}
+		_, err = round{x, t, true, func(s volumeState) bool { return s.isScheduledTo(t) && due(s) }}.run(ctx, waiting)
+		errs := []error{err}
 		if v, err = x.view(ctx); err != nil {
 			return err
+		}
+		if len(waiting) > 0 && v.states[t.Name].OpenError != "" { // each further step would wait for it again
+			return errs[0]
 		}
 		if v.pruneDue(t.Name, x.Now()) {
 			errs = append(errs, x.repositories.prune(ctx, t))

@@ -21,22 +21,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/share"
 )
 
-// backUp backs up a volume, and records the outcome. An interruption is not a failure, because the backup is still due.
-func (x saver) backUp(ctx context.Context, t target, v volumeState, scheduled bool) (result backup.Result, err error) {
-	var taken snapshotUse
-	var free *storage.Bytes
-	err = x.repositories.useHeld(ctx, t, func(repo restic.Repository) (err error) {
-		result, taken, err = x.save(ctx, t, repo, v, scheduled)
-		free = freeSpace(t.Location)
-		if errors.Is(err, restic.ErrNoSpace) {
-			x.Log.Warn("a backup target is full", "target", t.Name, logging.KeyError, err)
-			return fault.New(fault.Exhausted, "target %s is out of space: enlarge it, or delete backups with `%s`", t.Name,
-				x.Command("backup", "delete"))
-		}
-		return err
-	})
+// turn is one volume's part in a batch.
+type turn struct {
+	volume volumeState
+	// isLarge is set if the volume needs a batch of its own.
+	isLarge bool
+	stored  *backup.Stored // nil if the volume has not reached the repository
+	taken   snapshotUse
+	result  backup.Result
+	err     error
+}
+
+// conclude records the outcome of a volume's backup. An interruption is not a failure, because the backup is still due.
+func (x saver) conclude(ctx context.Context, t target, one *turn) error {
+	v, result, taken, err := one.volume, &one.result, one.taken, one.err
 	if result.ID == "" && ctx.Err() != nil {
-		return result, err
+		return cmp.Or(err, ctx.Err())
 	}
 	ending := context.WithoutCancel(ctx)
 	if result.ID != "" {
@@ -61,19 +61,30 @@ func (x saver) backUp(ctx context.Context, t target, v volumeState, scheduled bo
 			}
 		})
 	})
-	recorded = errors.Join(recorded, x.editTarget(ending, t.Name, func(s *targetState) {
-		s.recordBackup(result, err, x.Now().UTC())
-		s.Free = cmp.Or(free, s.Free)
-		if result.ID != "" { // after a failure, the disk may not be mounted
-			s.OnSystemDisk = x.isOnSystemDisk(t.Location)
-		}
-	}))
 	if err != nil {
 		err = fmt.Errorf("back up volume %s: %w", v.Name, err)
 	} else {
 		x.Log.Info("backed up a volume", logging.KeyName, v.Name, "target", t.Name, "backup", result.ShortID(), "added", result.Added)
 	}
-	return result, errors.Join(err, recorded)
+	return errors.Join(err, recorded)
+}
+
+// collect takes a volume's outcome from its committed batch.
+func (x saver) collect(ctx context.Context, t target, one *turn) {
+	if one.stored != nil {
+		var err error
+		one.result, err = one.stored.Result()
+		one.err = errors.Join(err, one.err)
+	}
+	if one.result.ReadAll == changes.NotKept && one.taken.kept.Released != "" {
+		one.result.ReadAll = one.taken.kept.Released
+	}
+	if errors.Is(one.err, restic.ErrNoSpace) {
+		x.Log.Warn("a backup target is full", "target", t.Name, logging.KeyError, one.err)
+		one.err = fault.New(fault.Exhausted, "target %s is out of space: enlarge it, or delete backups with `%s`", t.Name,
+			x.Command("backup", "delete"))
+	}
+	one.err = x.repositories.reportDamage(ctx, t.Name, one.err)
 }
 
 func (s *targetState) recordBackup(result backup.Result, err error, now time.Time) {
@@ -93,62 +104,56 @@ type snapshotUse struct {
 	kept, previous keptSnapshot
 }
 
-func (x saver) save(
-	ctx context.Context, t target, repo restic.Repository, v volumeState, scheduled bool,
-) (result backup.Result, taken snapshotUse, err error) {
-	r, err := x.findVolume(ctx, v.Name, v.Type)
+// store sends a volume to a batch. No other turn may have the worker's number meanwhile.
+func (r round) store(ctx context.Context, batch *backup.Batch, one *turn, worker int) error {
+	x, t, v, taken := r.saver, r.target, one.volume, &one.taken
+	volume, err := x.findVolume(ctx, v.Name, v.Type)
 	if err != nil {
-		return result, taken, err
+		return err
 	}
-	if v.ID != lineageOf(r) {
-		return result, taken, fault.New(fault.NotFound, "the volume was deleted")
+	if v.ID != lineageOf(volume) {
+		return fault.New(fault.NotFound, "the volume was deleted")
 	}
-	if err := errors.Join(x.temporaries.removeScratch(ctx, t), x.recordRunningVolume(ctx, t, v)); err != nil {
-		return result, taken, err
+	scratch := t.scratchOf(worker)
+	if err := x.temporaries.removeScratchVolume(ctx, scratch); err != nil {
+		return err
 	}
-	all, _ := x.refresh(ctx) // without it, the backup only lacks the ID of the rule's repository
+	targets, _ := x.targets(ctx) // without them, the backup only lacks the ID of the rule's repository
 	request := backup.Request{
-		Backup: backup.Backup{Scheduled: scheduled, Volume: x.describeVolume(r, v, all.targets)},
+		Backup: backup.Backup{Scheduled: r.isScheduled, Volume: x.describeVolume(volume, v, targets)},
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
 	}
-	request.Backup.Volume.Share = x.shareOf(ctx, r)
-	snapshot, name, err := x.snapshotToSave(ctx, t, v, r, &request.Backup)
-	taken.isCopy = isStandby(r)
+	request.Backup.Volume.Share = x.shareOf(ctx, volume)
+	snapshot, name, err := x.snapshotToSave(ctx, t, v, volume, &request.Backup)
+	taken.isCopy = isStandby(volume)
 	if err != nil {
-		return result, taken, err
+		return err
 	}
 	formatted := slices.ContainsFunc(slices.Collect(maps.Values(v.History)), func(h history) bool { return h.Formatted })
-	err = x.temporaries.withMountPoint(ctx, func(m mountPoint) (err error) {
-		if taken.blank, err = x.temporaries.mountScratch(ctx, t, r, snapshot, m, !formatted); err != nil {
+	return x.temporaries.withMountPoint(ctx, func(m mountPoint) (err error) {
+		if taken.blank, err = x.temporaries.mountScratch(ctx, scratch, volume, snapshot, m, !formatted); err != nil {
 			return err
 		}
 		request.Source = m.path()
-		if !r.Block {
+		if !volume.Block {
 			request.Source, request.Backup.Volume.Filesystem = m.dir, backup.FilesystemOf(m.path())
 		}
-		saving, advance, stop := watchProgress(ctx)
+		saving, advance, stop := x.watchProgress(ctx, v.Name)
 		defer stop()
-		request.Progress = func(p backup.Progress) {
-			advance(p)
-			x.say("%s: %s", v.Name, p)
-		}
-		if !r.Block && !taken.blank {
+		request.Progress = advance
+		if !volume.Block && !taken.blank {
 			taken.kept, taken.previous = keptSnapshot{Released: x.temporaries.whyNoIndex(ctx)}, v.History[t.Name].Kept
-			if isStandby(r) { // its snapshots belong to the mirror
+			if isStandby(volume) { // its snapshots belong to the mirror
 				taken.kept.Released = "the volume is a standby copy"
 			}
 			if taken.kept.Released == "" {
-				taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: r.ID}, snapshot.ID
-				request.Changes = x.temporaries.changesSince(taken.previous, r, name, request.Progress)
+				taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: volume.ID}, snapshot.ID
+				request.Changes = x.temporaries.changesSince(taken.previous, volume, name, request.Progress)
 			}
 		}
-		result, err = backup.Save(saving, repo, request)
-		if result.ReadAll == changes.NotKept && taken.kept.Released != "" {
-			result.ReadAll = taken.kept.Released
-		}
-		return err
+		one.stored = new(batch.Store(saving, request))
+		return nil
 	})
-	return result, taken, err
 }
 
 // snapshotToSave sets the time of the backup. A standby copy runs no commands, because no program uses it. Its backup has the time of its
@@ -171,14 +176,6 @@ func (x saver) snapshotToSave(
 		return err
 	})
 	return snapshot, name, err
-}
-
-func (x saver) recordRunningVolume(ctx context.Context, t target, v volumeState) error {
-	return x.editTarget(ctx, t.Name, func(s *targetState) {
-		if s.Running != nil {
-			s.Running.Volume = v.key()
-		}
-	})
 }
 
 func (m *machine) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
@@ -218,10 +215,12 @@ func (x saver) currentPolicy(ctx context.Context, t target, v volumeState) backu
 	return policy
 }
 
+var errStalled = fault.New(fault.Unavailable, "no progress for at least %s", stallTimeout)
+
 // watchProgress returns a context that is cancelled if the progress that is passed to advance stays the same for too long.
-func watchProgress(ctx context.Context) (work context.Context, advance func(backup.Progress), stop func()) {
+func (x saver) watchProgress(ctx context.Context, subject string) (work context.Context, advance func(backup.Progress), stop func()) {
 	work, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(stallTimeout, func() { cancel(fault.New(fault.Unavailable, "no progress for at least %s", stallTimeout)) })
+	timer := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	var last backup.Progress
 	advance = func(p backup.Progress) {
 		if p.Step == backup.Checking || p.Step == backup.Comparing {
@@ -230,6 +229,7 @@ func watchProgress(ctx context.Context) (work context.Context, advance func(back
 			timer.Reset(stallTimeout)
 		}
 		last = p
+		x.say("%s: %s", subject, p)
 	}
 	return work, advance, func() { timer.Stop(); cancel(nil) }
 }

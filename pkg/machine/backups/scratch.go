@@ -34,6 +34,14 @@ func (t target) scratchName() string {
 	return "holdfast-backup-" + t.Name + "-" + t.Repository[:min(len(t.Repository), 12)]
 }
 
+// scratchOf names a worker's temporary volume. A raw volume has a batch of its own, and so the first worker.
+func (t target) scratchOf(worker int) string {
+	if worker == 0 {
+		return t.scratchName()
+	}
+	return fmt.Sprint(t.scratchName(), "-", worker)
+}
+
 var scratchNames = regexp.MustCompile(`^holdfast-backup-[a-z0-9-]+-[0-9a-f]{12}$`)
 
 // IsScratchName reports whether a snapshot belongs to a running backup, and will not be kept.
@@ -51,12 +59,12 @@ func (x temporaries) takeSnapshot(ctx context.Context, t target, r *volumeapi.Re
 // mountScratch mounts a volume's snapshot read-only. A volume that was never mounted has no file system yet. It counts as empty only if
 // mayBeBlank is set, because a volume that was wiped looks the same.
 func (x temporaries) mountScratch(
-	ctx context.Context, t target, r *volumeapi.Record, snapshot csiclient.Snapshot, at mountPoint, mayBeBlank bool,
+	ctx context.Context, name string, r *volumeapi.Record, snapshot csiclient.Snapshot, at mountPoint, mayBeBlank bool,
 ) (blank bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*stepTimeout)
 	defer cancel()
 	scratch, err := x.csi.Create(ctx, temporary(csiclient.Request{
-		Name: t.scratchName(), Driver: r.Driver, Block: r.Block, FromSnapshot: snapshot.ID, Parameters: r.Parameters,
+		Name: name, Driver: r.Driver, Block: r.Block, FromSnapshot: snapshot.ID, Parameters: r.Parameters,
 	}))
 	if err != nil {
 		return false, err
@@ -81,22 +89,31 @@ func temporary(request csiclient.Request) csiclient.Request {
 	return request
 }
 
-// removeScratch removes a target's temporary volume and a raw volume's snapshot, wherever they were in use.
+// removeScratch removes a target's temporary volumes and a raw volume's snapshot, wherever they were in use.
 func (x temporaries) removeScratch(ctx context.Context, t target) error {
+	for worker := maxWorkers - 1; worker >= 0; worker-- {
+		if err := x.removeScratchVolume(ctx, t.scratchOf(worker)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x temporaries) removeScratchVolume(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if err := x.removeStaleMounts(ctx); err != nil { // a mount that is stuck must not stop the backups of other targets
 		x.Log.Warn("could not unmount the volume of an earlier backup", logging.KeyError, err)
 	}
 	for _, driver := range csiclient.Drivers {
-		volume, err := x.lookUp(ctx, record.KindVolume, driver, t.scratchName())
+		volume, err := x.lookUp(ctx, record.KindVolume, driver, name)
 		if err == nil && volume != nil {
 			err = x.deleteVolume(ctx, volume, func(string) bool { return true })
 		}
 		if err != nil {
 			return err
 		}
-		snapshot, err := x.lookUp(ctx, record.KindSnapshot, driver, t.scratchName())
+		snapshot, err := x.lookUp(ctx, record.KindSnapshot, driver, name)
 		if err == nil && snapshot != nil {
 			err = x.csi.DeleteSnapshot(ctx, csiclient.Snapshot{ID: snapshot.ID, Driver: driver})
 		}

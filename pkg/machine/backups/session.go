@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 )
@@ -13,7 +14,7 @@ type access struct {
 
 	csi      *csiclient.Client
 	progress func(string)
-	changed  bool
+	changed  atomic.Bool
 	// refresh reads the state for the status.
 	refresh func(context.Context) (view, error)
 }

@@ -63,7 +63,7 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) 
 		}
 		t := v.target(name)
 		row.Removable = t.Removable
-		if state.Running != nil && state.Running.Volume == s.key() {
+		if state.Running != nil && slices.Contains(state.Running.Volumes, s.key()) {
 			row.RunningOn = state.Running.Machine
 		}
 		if i == 0 {

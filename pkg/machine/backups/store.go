@@ -147,9 +147,9 @@ type targetState struct {
 
 // run describes the holder of a target's lease.
 type run struct {
-	Machine string `json:"machine"`
-	Host    string `json:"host"`             // the name in restic's locks
-	Volume  string `json:"volume,omitempty"` // the key of the volume that is being backed up
+	Machine string   `json:"machine"`
+	Host    string   `json:"host"`              // the name in restic's locks
+	Volumes []string `json:"volumes,omitempty"` // the keys of those in the current batch
 }
 
 func targetKey(name string) string { return "target/" + name }
@@ -240,7 +240,7 @@ func update[T any](ctx context.Context, x *access, name string, change func(*T) 
 	if err := hold.Take(ctx); err != nil {
 		return fmt.Errorf("lock the state of %s: %w", name, err)
 	}
-	x.changed = true
+	x.changed.Store(true)
 	value, err := load[T](ctx, x.store, name)
 	if err == nil {
 		err = change(&value)

@@ -58,7 +58,7 @@ func (x repositories) saveTarget(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	x.changed = true
+	x.changed.Store(true)
 	return commands.ConfigKeySetSecret(ctx, x.ceph, TargetPrefix+t.Name, storage.NewSecret(string(data)))
 }
 
@@ -115,8 +115,8 @@ func (x repositories) repository(t target) (restic.Repository, error) {
 	return repo, durable.WriteFile(x.path(t.Name+".crt"), []byte(t.Access.CACert), 0o600)
 }
 
-// ownCaches has a cache for each target of the web page.
-const ownCaches = "caches"
+// ownCaches has a cache for each target of the web page, and downloadCaches the restic.Downloads of each target on a server.
+const ownCaches, downloadCaches = "caches", "downloads"
 
 // prepareCache creates a cache directory, and repairs it before its first use by this process.
 func (m *machine) prepareCache(dir string) error {
@@ -190,6 +190,10 @@ func (x repositories) useHeld(ctx context.Context, t target, work func(restic.Re
 			return fmt.Errorf("backup target %s: %w", t.Name, err)
 		}
 		repo.Abandoned = func(l restic.Lock) bool { return l.Time.Before(state.Killed[l.Hostname]) }
+		if !filepath.IsAbs(t.Location) {
+			known, _ := x.downloads.LoadOrStore(t.Name, &restic.Downloads{Dir: x.path(downloadCaches, t.Name)})
+			repo.Downloads, _ = known.(*restic.Downloads)
+		}
 		x.ensurePlainKey(ctx, t.Name, repo)
 		return work(repo)
 	})
@@ -296,7 +300,9 @@ func (x repositories) removeTarget(ctx context.Context, name string) (backupapi.
 			}
 		}
 		x.temporaries.freeSnapshots(ctx, t)
-		if err := cmp.Or(os.RemoveAll(x.path(ownCaches, t.Name)), commands.ConfigKeyRemove(ctx, x.ceph, TargetPrefix+t.Name)); err != nil {
+		x.downloads.Delete(t.Name)
+		if err := cmp.Or(os.RemoveAll(x.path(ownCaches, t.Name)), os.RemoveAll(x.path(downloadCaches, t.Name)), commands.ConfigKeyRemove(ctx,
+			x.ceph, TargetPrefix+t.Name)); err != nil {
 			return err
 		}
 		return update(ctx, x.access, targetKey(t.Name), func(*targetState) error { return errRemove })
