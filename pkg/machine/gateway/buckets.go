@@ -19,6 +19,8 @@ type bucketWatch struct {
 	counted   time.Time
 	swept     time.Time     // when the garbage was last counted
 	pause     time.Duration // the minimum pause before the garbage is counted again
+	listed    time.Time     // when all buckets were last read
+	writes    int64         // of the cluster, before that
 	requested bool          // a status was requested since the last count
 }
 
@@ -28,6 +30,8 @@ const (
 	listTimeout   = 5 * time.Second
 	// idleSweepInterval is how often deleted objects are counted while no status is requested.
 	idleSweepInterval = 10 * time.Minute
+	// idleListInterval limits the age of a count if the manager's statistics stand still.
+	idleListInterval = time.Hour
 )
 
 // watchBuckets polls until ctx is done.
@@ -39,18 +43,29 @@ func (g *Gateway) watchBuckets(ctx context.Context) {
 	}
 }
 
-// refresh recounts the buckets and garbage if the last count is old.
+// refresh recounts the buckets and garbage if the last count is old. Reading a bucket costs the OSDs eleven operations, so while nothing
+// is written it only checks that the gateway responds.
 func (g *Gateway) refresh(ctx context.Context) {
 	b := &g.buckets
 	b.mu.Lock()
 	last, due, sweep := b.last, time.Since(b.counted) > countInterval, time.Since(b.swept) > b.pause
 	sweep = sweep && (b.requested || time.Since(b.swept) > idleSweepInterval)
+	listed, writes, swept := b.listed, b.writes, b.swept
 	b.mu.Unlock()
 	if g.enabled() == nil || !due {
 		return
 	}
+	limited, cancel := context.WithTimeout(ctx, listTimeout)
+	current, unknown := g.cluster.CountWrites(limited)
+	cancel()
 	now := statusapi.S3{Buckets: -1, Garbage: last.Garbage}
-	if err := countBuckets(ctx, g.dir(), &now); err != nil {
+	var err error
+	if unknown != nil || current != writes || last.Error != "" || time.Since(listed) > idleListInterval {
+		listed, err = time.Now(), countBuckets(ctx, g.dir(), &now)
+	} else if err = withStore(ctx, g.dir(), ping); err == nil {
+		now, sweep = last, sweep && (last.Garbage != 0 || swept.Before(listed)) // only a write adds garbage
+	}
+	if err != nil {
 		now.Error = err.Error()
 	}
 	took := time.Duration(0)
@@ -65,7 +80,7 @@ func (g *Gateway) refresh(ctx context.Context) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.last, b.counted = now, time.Now()
+	b.last, b.counted, b.listed, b.writes = now, time.Now(), listed, current
 	if took > 0 {
 		b.swept, b.pause, b.requested = b.counted, wait.RecountPause(now.Garbage, took), false
 	}
@@ -75,7 +90,7 @@ func (g *Gateway) refresh(ctx context.Context) {
 func (b *bucketWatch) invalidate() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.counted, b.swept = time.Time{}, time.Time{}
+	b.counted, b.swept, b.listed = time.Time{}, time.Time{}, time.Time{}
 }
 
 func countBuckets(ctx context.Context, dir string, into *statusapi.S3) error {
@@ -120,17 +135,30 @@ func (g *Gateway) Status() *statusapi.S3 {
 }
 
 // ListBuckets returns the buckets of a data directory's gateway.
-func ListBuckets(ctx context.Context, dir string) ([]s3.Bucket, error) {
+func ListBuckets(ctx context.Context, dir string) (list []s3.Bucket, _ error) {
+	err := withStore(ctx, dir, func(ctx context.Context, store *s3.Store) (err error) {
+		list, err = store.Buckets(ctx, "")
+		return err
+	})
+	return list, err
+}
+
+func ping(ctx context.Context, store *s3.Store) error {
+	_, err := store.User(ctx, s3.Administrator)
+	return err
+}
+
+func withStore(ctx context.Context, dir string, do func(context.Context, *s3.Store) error) error {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	access, err := s3.Load(dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	store, err := s3.Open(access)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer store.Close()
-	return store.Buckets(ctx, "")
+	return do(ctx, store)
 }

@@ -56,6 +56,8 @@ type Cluster interface {
 	IsUp() bool
 	// Prepare creates the gateway's configuration, pools and Ceph user unless they exist, and returns the user's key.
 	Prepare(ctx context.Context) (storage.Secret, error)
+	// CountWrites returns a number that changes within seconds after each change of a bucket or its objects.
+	CountWrites(ctx context.Context) (int64, error)
 }
 
 // Gateway runs the S3 gateway of one machine.

@@ -78,3 +78,5 @@ func TestAChangeThatFailsKeepsThePreviousSettings(t *testing.T) {
 		}
 	}
 }
+
+func (*machine) CountWrites(context.Context) (int64, error) { return 0, nil }

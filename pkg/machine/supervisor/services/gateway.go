@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/machine/gateway"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
@@ -35,6 +36,24 @@ func (h *GatewayHost) Prepare(ctx context.Context) (storage.Secret, error) {
 		return storage.Secret{}, err
 	}
 	return h.Access.EnsureUser(ctx, gateway.Ref().Entity(), config.CapsOf(gateway.Ref()))
+}
+
+// CountWrites sums the writes to the pools that have the buckets and their indexes, as the OSDs have reported them to the manager.
+func (h *GatewayHost) CountWrites(ctx context.Context) (n int64, err error) {
+	c, err := h.Access.Connect(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, pool := range []string{"default.rgw.meta", "default.rgw.buckets.index"} {
+		pgs, err := commands.PoolPGs(ctx, c, pool)
+		if err != nil {
+			return 0, err
+		}
+		for _, pg := range pgs {
+			n += pg.Sum.Writes
+		}
+	}
+	return n, nil
 }
 
 // BringUpGateway is the gateway's bring-up step. Nothing else depends on it, so its failure does not fail an existing cluster.
