@@ -245,7 +245,10 @@ func (c *child) recordExit(exit string) {
 
 // stop terminates the child's process with SIGTERM and then SIGKILL, even if an earlier supervisor started it. It must only be called after
 // the run method has returned.
-func (c *child) stop(ctx context.Context) error {
+func (c *child) stop(ctx context.Context) error { return c.stopUnless(ctx, nil) }
+
+// stopUnless ends the grace period when isFinished returns true. It may be nil.
+func (c *child) stopUnless(ctx context.Context, isFinished func(context.Context) bool) error {
 	h, err := c.open()
 	if errors.Is(err, fault.NotFound) {
 		return c.forget()
@@ -258,7 +261,15 @@ func (c *child) stop(ctx context.Context) error {
 		return err
 	}
 	grace, cancel := context.WithTimeout(ctx, c.grace)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
 	defer cancel()
+	if isFinished != nil {
+		watcher.Go(func() {
+			defer cancel()
+			_ = wait.Until(grace, 50*time.Millisecond, func() (bool, error) { return isFinished(grace), nil }) // or until the grace ends
+		})
+	}
 	if err := h.Wait(grace); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()

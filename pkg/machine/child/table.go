@@ -174,7 +174,8 @@ func (t *Table) Close() {
 	t.running.Wait()
 }
 
-// Terminate stops a child after Close. The child stays in the list, so that the status shows the progress of a stop.
-func (t *Table) Terminate(ctx context.Context, name string, cmd command.Cmd) error {
-	return cmp.Or(find(t.all(), name), newChild(t.paths, name, cmd, t.log)).stop(ctx)
+// Terminate stops a child after Close. The child stays in the list, so that the status shows the progress of a stop. It is killed
+// as soon as isFinished, which may be nil, reports that it has nothing left to do.
+func (t *Table) Terminate(ctx context.Context, name string, cmd command.Cmd, isFinished func(context.Context) bool) error {
+	return cmp.Or(find(t.all(), name), newChild(t.paths, name, cmd, t.log)).stopUnless(ctx, isFinished)
 }

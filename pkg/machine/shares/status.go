@@ -159,11 +159,16 @@ const applyTimeout = time.Minute
 func (s *Service) await(ctx context.Context, isDone func(view) bool) {
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
-	_ = wait.Poll(ctx, time.Second/2, func(ctx context.Context) (bool, error) { // the caller reports the state
+	// Each pass takes one step, and most steps are short. So the pause starts short, and grows with the time that has passed.
+	for started := time.Now(); ; {
 		wake(s.wakeLease)
-		v, err := s.observe(ctx, false)
-		return err == nil && isDone(v), err
-	})
+		if !wait.For(ctx, min(25*time.Millisecond+time.Since(started)/10, time.Second/2)) {
+			return // the caller reports the state
+		}
+		if v, err := s.observe(ctx, false); err == nil && isDone(v) {
+			return
+		}
+	}
 }
 
 // awaitServers gives the servers some time to load the stored settings and to start.

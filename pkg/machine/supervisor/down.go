@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/machine/child"
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
@@ -88,7 +92,7 @@ func (s *Supervisor) stopAll(ctx context.Context, request supervisorapi.DownRequ
 		var wg sync.WaitGroup
 		started := time.Now()
 		for i, c := range group {
-			wg.Go(func() { errs[i] = s.children.Terminate(ctx, c.Name, c.Cmd) })
+			wg.Go(func() { errs[i] = s.children.Terminate(ctx, c.Name, c.Cmd, s.watchDeparture(ctx, c.Name)) })
 		}
 		wg.Wait()
 		if err := errors.Join(errs...); err != nil {
@@ -116,6 +120,28 @@ func (s *Supervisor) stopAll(ctx context.Context, request supervisorapi.DownRequ
 		s.in.Tools.Log.Warn("cannot remove the recorded name of the data directory", logging.KeyError, err)
 	}
 	return nil
+}
+
+// watchDeparture returns a test of whether the monitors know that a metadata server has stopped, so that a standby takes over at once.
+// The server then only waits. The result is nil for other children, and if the monitors do not list the server now.
+func (s *Supervisor) watchDeparture(ctx context.Context, name string) func(context.Context) bool {
+	id, isServer := strings.CutPrefix(name, string(config.MDS)+".")
+	if !isServer {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	c, err := s.access.Connect(ctx)
+	if err != nil {
+		return nil
+	}
+	if names, _ := commands.MetadataServers(ctx, c); !slices.Contains(names, id) {
+		return nil
+	}
+	return func(ctx context.Context) bool {
+		names, err := commands.MetadataServers(ctx, c)
+		return err == nil && !slices.Contains(names, id)
+	}
 }
 
 func sendWarnings(send func(supervisorapi.Event) error, warnings []string) {
