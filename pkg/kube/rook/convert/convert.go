@@ -94,8 +94,9 @@ type input struct {
 	report
 
 	objects        []*object
-	home           string // the namespace of the Rook cluster; "" if the input does not name it
-	configOverride *node  // the text of a ceph.conf
+	byName         map[[2]string]*object // see find
+	home           string                // the namespace of the Rook cluster; "" if the input does not name it
+	configOverride *node                 // the text of a ceph.conf
 	toolbox        bool
 	monitoring     *node             // the "monitoring" values for Holdfast's chart
 	mountOptions   map[string]*node  // parameters for all CephFS classes
@@ -153,12 +154,15 @@ func (v *Converter) Convert(files []File, options Options) (Result, error) {
 }
 
 // find returns the first object of a kind that has the name, or any name if name is "".
-func (c *input) find(kind, name string) *object {
-	i := slices.IndexFunc(c.objects, func(o *object) bool { return o.kind == kind && (name == "" || o.name() == name) })
-	if i < 0 {
-		return nil
+func (c *input) find(kind, name string) *object { return c.byName[[2]string{kind, name}] }
+
+// keep removes objects, and lets find return the others.
+func (c *input) keep(isDropped func(*object) bool) {
+	c.objects = slices.DeleteFunc(slices.Clone(c.objects), isDropped)
+	c.byName = map[[2]string]*object{}
+	for _, o := range slices.Backward(c.objects) {
+		c.byName[[2]string{o.kind, ""}], c.byName[[2]string{o.kind, o.name()}] = o, o
 	}
-	return c.objects[i]
 }
 
 // convertObjects rewrites all objects. Pools come before the cluster, whose disks get the device classes that the pools request. Storage
@@ -167,11 +171,11 @@ func (c *conversion) convertObjects() {
 	order := append(slices.Clone(kinds), "StorageClass", "VolumeSnapshotClass")
 	slices.SortStableFunc(c.objects, func(a, b *object) int { return slices.Index(order, a.kind) - slices.Index(order, b.kind) })
 	c.refuseForeignStorage()
-	c.objects = slices.DeleteFunc(c.objects, func(o *object) bool {
+	c.keep(func(o *object) bool {
 		valid := c.convertMetadata(o)
 		return !c.normalize(o.body, c.bodySchema(o)) || !valid || c.poolConverter.isBuiltInPool(o)
 	})
-	c.objects = slices.DeleteFunc(slices.Clone(c.objects), c.poolConverter.moveIntoStore)
+	c.keep(c.poolConverter.moveIntoStore)
 	for _, o := range c.objects {
 		if o.kind == "CephCluster" && o != c.find(o.kind, "") {
 			c.refuse(o.source, "the input has more than one CephCluster: convert each cluster separately; "+
