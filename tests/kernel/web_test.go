@@ -41,6 +41,68 @@ echo SCRIPT-OK
 func TestAStackIsCreatedAndGrownOnTheWebPage(t *testing.T) {
 	tier.Long(t)
 	b := newBench(t)
+	for range 4 {
+		b.disk(1150)
+	}
+	servePage(t, b, webScript, useStackPages)
+}
+
+// encryptedScript pulls the disk of an encrypted OSD, and checks the OSD that the page has put in its place.
+const encryptedScript = agentTools + `
+hostname nas
+mount -t tmpfs -o size=4g tmpfs /srv
+mkdir /srv/data
+hf() { "$DIR/holdfast" --data-dir /srv/data "$@"; }
+export CEPH_CONF=/srv/data/ceph.conf
+hf up --no-csi --agent=false --osds 1 --osd-size 2GiB
+certs=/srv/data/coordinator
+agent() {
+  "$DIR/holdfastd" agent --data-dir /srv/data "$@" --min-size 64MiB --certs $certs/agent \
+    --coordinators "$(cat $certs/admin/endpoints)" 2>> "$DIR/agent.log" &
+  pid=$!
+  until hf agent status > /dev/null 2>&1; do sleep 1; done
+}
+agent $devices
+hf osd prepare HF-0001 --encrypt --yes
+printf secret | rados -p rbd put letter -
+kill $pid
+wait $pid || true
+pkill -9 -f 'ceph-osd.*(-i|--id) 1( |$)'
+while ! dmsetup remove_all || dmsetup ls | grep -v 'No devices'; do sleep 1; done
+dd if=/dev/zero of=/dev/ubda bs=1M count=32 conv=fsync
+agent --device /dev/ubdb
+until [ -e "$DIR/wanted1" ]; do sleep 0.3; done
+hf ui --listen 10.99.0.2:8470 > "$DIR/link" && mv "$DIR/link" "$DIR/link1"
+until [ -e "$DIR/finished" ]; do sleep 0.3; done
+dmsetup ls --target crypt | grep -v 'No devices'
+ceph osd stat | grep '2 osds: 2 up'
+ceph pg stat | not grep -E 'degraded|undersized'
+[ "$(rados -p rbd get letter -)" = secret ]
+not grep -q 'bluestore block device' /dev/ubdb
+echo SCRIPT-OK
+`
+
+func TestAnEncryptedOSDIsReplacedOnTheWebPage(t *testing.T) {
+	tier.Long(t)
+	b := newBench(t)
+	b.machine.Modules = append(b.machine.Modules, "dm-crypt")
+	b.disk(2048)
+	b.disk(2048)
+	servePage(t, b, encryptedScript, func(t *testing.T, link func(string) string) {
+		page := browser.Start(t)
+		page.LogIn(link("1"), true)
+		page.Await("Replace disk")
+		page.Press("Replace disk")
+		page.Press("Plan the replacement")
+		page.Await("encrypt the disk")
+		page.Type("[name$='HF-0002']", "HF-0002")
+		page.Press("Approve and start")
+		page.Await("Completed")
+	})
+}
+
+// servePage runs a script in a guest, and lets use visit its page.
+func servePage(t *testing.T, b *bench, text string, use func(t *testing.T, link func(string) string)) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	defer cancel()
 	network, err := kernel.NewNetwork(ctx, fmt.Sprint("hfweb", os.Getpid()), "10.99.0.1/24")
@@ -49,12 +111,9 @@ func TestAStackIsCreatedAndGrownOnTheWebPage(t *testing.T) {
 	}
 	defer network.Close()
 	b.machine.Network, b.machine.Address, b.machine.Memory = network, "10.99.0.2/24", 2048
-	for range 4 {
-		b.disk(1150)
-	}
 	b.programsFor(ctx)
 	script := filepath.Join(b.dir, "script")
-	touch(t, script, webScript)
+	touch(t, script, text)
 	guest, err := b.machine.Boot(ctx, "s", []string{"/bin/bash", script}, []string{"DIR=" + b.dir, "DM_DISABLE_UDEV=1"})
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +146,7 @@ func TestAStackIsCreatedAndGrownOnTheWebPage(t *testing.T) {
 		}
 		return strings.Replace(strings.TrimSpace(string(text)), "10.99.0.2:8470", address, 1)
 	}
-	useStackPages(t, link)
+	use(t, link)
 	touch(t, filepath.Join(b.dir, "finished"), "")
 	if output, code, err := guest.Wait(ctx); err != nil || code != 0 || !strings.Contains(output, "SCRIPT-OK") {
 		t.Fatalf("exit code %d, %v\n%s", code, err, output)

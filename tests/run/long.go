@@ -185,7 +185,8 @@ func longParts() []part {
 			run: []command{test("-timeout 4h -skip Mixes|Reshape|Released|TestRescue|WebPage|TestRook", "./tests/kernel")},
 		},
 		{
-			name: "web", shows: "a stack created and grown in Chromium; axe-core on every page in every state", minutes: 9, cores: 1.5,
+			name: "web", shows: "a stack created and grown, and an encrypted OSD replaced, in Chromium; axe-core on every page in every state",
+			minutes: 9, cores: 1.5,
 			run: []command{test("-timeout 1h -run WebPage", "./tests/kernel"), test("-timeout 1h", "./pkg/web")},
 		},
 		{
