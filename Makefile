@@ -135,11 +135,13 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/placement/crush
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
 	go test -run '^$$' -benchtime 5x -bench SmallCluster ./tests/machine/placement
+	go test -run '^$$' -bench Pools -benchtime 1x ./pkg/kube/rook/convert
 	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/web
 	go test -run '^$$' -bench Up -benchtime 3x ./tests/bench/start
 	go test -run '^$$' -bench . -benchtime 1x -timeout 1h ./tests/bench/settings
 	@tests/deps.sh test
 	go test -run '^$$' -bench Shares -benchtime 1x -timeout 30m ./tests/machine/cluster
+	go test -run '^$$' -bench Growth -benchtime 1x -timeout 1h ./tests/machine/cluster
 	go test -run '^$$' -bench Backup -benchtime 1x -timeout 3h ./tests/machine/cluster
 	go test -run '^$$' -bench Mirror -benchtime 1x -timeout 30m ./tests/machine/single
 	HOLDFAST_TEST_LONG=1 HOLDFAST_TEST_SYSTEM=1 HOLDFAST_BACKUP_FILES=2048 go test -v -timeout 1h -run 'TestBackupsOfClaims/only_changed' ./tests/kube/backup
