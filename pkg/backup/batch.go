@@ -92,7 +92,8 @@ func (b *Batch) Commit(ctx context.Context, progress func(Progress)) {
 		progress(Progress{Step: Checking})
 		err := b.noteDamage(b.repo.CheckStructure(ctx))
 		for _, s := range b.intact() {
-			if s.err = err; err == nil {
+			s.err = err
+			if err == nil {
 				s.err = s.readBackIfDamaged(ctx, progress)
 			}
 		}
@@ -136,7 +137,8 @@ func (b *Batch) tag(ctx context.Context) {
 		}
 		isAlone = errors.Is(err, restic.ErrAppendOnly)
 		for _, s := range group {
-			if s.result.AppendOnly = isAlone; !isAlone {
+			s.result.AppendOnly = isAlone
+			if !isAlone {
 				s.err = err
 			}
 		}
@@ -155,7 +157,8 @@ func (b *Batch) writeReceipts(ctx context.Context, savers []*saver) {
 		s.warn("another restic had locked the repository, so nothing has expired, and the tag complete was left to the next backup or test. " +
 			"Holdfast can restore the backup without it")
 		add, _ := s.tagChange() // see contents.mispredicted
-		if s.result.AppendOnly, s.err = b.before.refusesDeletions(), err; err == nil {
+		s.result.AppendOnly, s.err = b.before.refusesDeletions(), err
+		if err == nil {
 			s.err = s.writeReceipt(ctx, now, add)
 		}
 	}

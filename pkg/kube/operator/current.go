@@ -52,7 +52,8 @@ func (c *currentCluster) Reconcile(ctx context.Context, request ctrl.Request) (c
 	if c.uid != "" && c.uid != uid {
 		c.reconciler.Swap(c.build()).stop()
 	}
-	if c.uid = uid; uid != "" && first.Name == request.Name {
+	c.uid = uid
+	if uid != "" && first.Name == request.Name {
 		return c.get().Reconcile(ctx, request)
 	}
 	other := c.build()

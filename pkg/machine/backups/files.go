@@ -75,8 +75,8 @@ func (x restorer) adviseOnPath(ctx context.Context, missing error, b backupapi.B
 		return missing
 	}
 	if i := slices.IndexFunc(files, func(f backupapi.File) bool { return backup.SameName(f.Path, name) }); i >= 0 {
-		return errors.Join(fmt.Errorf("%w; the backup of %s has it: use --id %.8s", missing,
-			files[i].BackupTime.Local().Format("2006-01-02 15:04 MST"), files[i].Backup), unread)
+		err := fmt.Errorf("%w; the backup of %s has it", missing, files[i].BackupTime.Local().Format("2006-01-02 15:04 MST"))
+		return errors.Join(fault.Advise(err, "other-backup", ": use --id %.8s", files[i].Backup), unread)
 	}
 	return errors.Join(fmt.Errorf("%w; paths start at the volume's root, and `%s` searches by name", missing,
 		x.Command("backup", "find", b.Volume.Name, backup.Printable(path.Base(name)))), unread)

@@ -129,7 +129,8 @@ func fillBatch(
 			}
 			free <- worker
 		})
-		if turns = append(turns, one); one.isLarge {
+		turns = append(turns, one)
+		if one.isLarge {
 			return turns, waiting[1:]
 		}
 	}

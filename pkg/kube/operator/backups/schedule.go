@@ -52,7 +52,8 @@ func nextRun(p *v1alpha1.VolumeProtection, now time.Time) *v1alpha1.BackupRun {
 			next.Claims = []string{c.Name} // it is not scheduled, and so does not expire
 			return next
 		}
-		if state.Volumes = append(state.Volumes, scheduleOf(p, c)); c.LastBackupID != "" {
+		state.Volumes = append(state.Volumes, scheduleOf(p, c))
+		if c.LastBackupID != "" {
 			test.Claims = append(test.Claims, c.Name)
 		}
 	}
