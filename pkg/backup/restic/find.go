@@ -72,7 +72,7 @@ func readMatches(in *jsontext.Decoder, match func(Entry), finish func(id string)
 				return errEnough
 			}
 		}
-		if err == io.EOF { //nolint:errorlint // only the end of a complete value is not wrapped
+		if err == io.EOF { // only the end of a complete value is not wrapped
 			return nil
 		} else if err != nil {
 			return err

@@ -70,7 +70,7 @@ type clusterState struct {
 
 // newClusterReconciler returns a reconciler whose background work ends with the context, or with stop.
 func newClusterReconciler(lifetime context.Context, config Config, api client.Client) *clusterReconciler {
-	lifetime, end := context.WithCancel(lifetime)
+	lifetime, end := context.WithCancel(lifetime) //nolint:gosec // stop calls it
 	c := &clusterReconciler{Config: config, Client: api, jobs: observe.Jobs{Lifetime: lifetime}, end: end}
 	c.observer = &observe.Observer{Log: c.Log, Dialer: c.Dialer, Changes: make(chan event.TypedGenericEvent[*v1alpha1.CephCluster])}
 	c.keys = &keyrotation.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Ceph: c.Ceph}
