@@ -72,7 +72,7 @@ func BenchmarkGrowth(b *testing.B) {
 		g.measure("backup run (all)", 1, func() { g.holdfast("backup", "run") })
 		g.measure("share user add", 1, func() { g.setSharePassword("add", "extra"+text, sharePassword) })
 		g.measure("share add", 1, func() { g.holdfast("share", "add", "extra"+text, "--smb", "--write", "u1", "--size", "32MiB") })
-		g.measure("share remove", 1, func() { g.holdfast("share", "remove", "extra"+text, "--yes") })
+		g.measure("share remove", 1, func() { g.holdfast("share", "remove", "extra"+text) })
 		for line := range strings.SplitSeq(readingCommands, ";") {
 			g.measure(strings.TrimSpace(line), 2, func() {
 				if _, stderr, err := g.run(append([]string{"holdfast"}, strings.Fields(line)...)...); strings.Contains(stderr, "error:") {
@@ -107,8 +107,9 @@ func (g *growingCluster) grow(scale int) {
 	each(5, "holdfast bucket user create u@; echo '"+sharePassword+"' | holdfast share user add u@")
 	each(2, "holdfast share add s@ --smb --write u1 --size 32MiB; echo '"+accountPassword+"' | holdfast ui account add a@")
 	each(3, "holdfast volume protect v@ --mirror home")
-	g.peer.await("all copies are complete", func(s statusapi.Status) bool {
-		return len(s.Mirrors) == 3*scale && !slices.ContainsFunc(s.Mirrors, func(m statusapi.Mirror) bool { return m.Complete.IsZero() })
+	g.lab.eventually(settleLimit, "all copies are complete", func() (bool, string) {
+		complete := slices.DeleteFunc(g.peer.status().Mirrors, func(m statusapi.Mirror) bool { return m.Complete.IsZero() })
+		return len(complete) == 3*scale, fmt.Sprint(len(complete), " are")
 	})
 	g.scale = scale
 }
