@@ -47,7 +47,8 @@ func TestAStackIsCreatedAndGrownOnTheWebPage(t *testing.T) {
 	servePage(t, b, webScript, useStackPages)
 }
 
-// encryptedScript pulls the disk of an encrypted OSD, and checks the OSD that the page has put in its place.
+// encryptedScript pulls the disk of an encrypted OSD, and checks the OSD that the page has put in its place. A pool with one copy
+// delays the plan, until the test has seen the reason.
 const encryptedScript = agentTools + `
 hostname nas
 mount -t tmpfs -o size=4g tmpfs /srv
@@ -64,6 +65,12 @@ agent() {
 }
 agent $devices
 hf osd prepare HF-0001 --encrypt --yes
+hf pool raise --yes
+ceph config set mon mon_allow_pool_delete true
+ceph config set mon mon_allow_pool_size_one true
+ceph osd pool create single 16 --autoscale-mode off
+ceph osd pool set single size 1 --yes-i-really-mean-it
+until ceph pg ls-by-pool single | tail -n +2 | grep '^[0-9]' | not grep -vq 'active+clean '; do sleep 1; done
 printf secret | rados -p rbd put letter -
 kill $pid
 wait $pid || true
@@ -73,6 +80,9 @@ dd if=/dev/zero of=/dev/ubda bs=1M count=32 conv=fsync
 agent --device /dev/ubdb
 until [ -e "$DIR/wanted1" ]; do sleep 0.3; done
 hf ui --listen 10.99.0.2:8470 > "$DIR/link" && mv "$DIR/link" "$DIR/link1"
+until [ -e "$DIR/wanted2" ]; do sleep 0.3; done
+ceph osd pool rm single single --yes-i-really-really-mean-it
+echo removed > "$DIR/link2"
 until [ -e "$DIR/finished" ]; do sleep 0.3; done
 dmsetup ls --target crypt | grep -v 'No devices'
 ceph osd stat | grep '2 osds: 2 up'
@@ -97,6 +107,8 @@ func TestAnEncryptedOSDIsReplacedOnTheWebPage(t *testing.T) {
 		page.Await("encrypt the disk")
 		page.Type("[name$='HF-0002']", "HF-0002")
 		page.Press("Approve and start")
+		page.Await("if its device still works, connect it")
+		link("2")
 		page.Await("Completed")
 	})
 }

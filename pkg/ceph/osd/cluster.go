@@ -111,7 +111,17 @@ type condition func(context.Context) (bool, error)
 func (n *Env) await(ctx context.Context, what string, done condition) error {
 	bounded, cancel := context.WithTimeout(ctx, n.timeout())
 	defer cancel()
-	err := wait.Until(bounded, pollInterval, func() (bool, error) { return done(bounded) })
+	started, isReported := time.Now(), false
+	err := wait.Until(bounded, pollInterval, func() (bool, error) {
+		if n.Delayed != nil && !isReported && time.Since(started) > 2*n.settleTime() {
+			isReported = true
+			n.Delayed("waiting for " + what)
+		}
+		return done(bounded)
+	})
+	if isReported {
+		n.Delayed("")
+	}
 	if err != nil && ctx.Err() == nil && bounded.Err() != nil {
 		return fault.New(fault.Unavailable, "waited %s for %s", n.timeout(), what)
 	}

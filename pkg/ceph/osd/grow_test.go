@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
@@ -155,6 +156,20 @@ func TestWaitThatEndsDuringACallKeepsThePreviousResult(t *testing.T) {
 			})
 			if !errors.Is(err, fault.Unavailable) || strings.Contains(err.Error(), dead.Error()) != (previous != nil) {
 				t.Errorf("after %v: got %v", previous, err)
+			}
+		})
+	}
+}
+
+func TestLongWaitReportsItsReason(t *testing.T) {
+	for takes, want := range map[time.Duration]string{20 * time.Second: "", time.Minute: "[waiting for copies][]"} {
+		synctest.Test(t, func(t *testing.T) {
+			got, started := "", time.Now()
+			n, _ := Connect(func(context.Context) (*Node, error) { return &Node{}, nil }).
+				reportingTo(func(p executor.Progress) { got += "[" + p.Held + "]" })(t.Context())
+			err := n.await(t.Context(), "copies", func(context.Context) (bool, error) { return time.Since(started) > takes, nil })
+			if err != nil || got != want {
+				t.Errorf("a wait of %s reported %q, %v; want %q", takes, got, err, want)
 			}
 		})
 	}

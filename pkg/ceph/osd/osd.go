@@ -69,6 +69,8 @@ type Env struct {
 	// Settle is how long an OSD must be continuously safe to destroy. The default is 15 s, which spans three of Ceph's reports at the
 	// default mgr_stats_period.
 	Settle time.Duration
+	// Delayed, if it is set, is told why a step takes longer than usual, and "" when that is over.
+	Delayed func(reason string)
 }
 
 // Request describes a new OSD on a disk. Repeating the same request resumes the work, so the request must be stored before the first run.

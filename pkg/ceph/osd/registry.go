@@ -38,6 +38,17 @@ func (n *Node) steps(a Args) ([]Step, error) {
 // Connect creates a Node for one step. It connects late, because the cluster may have been unreachable at boot.
 type Connect func(ctx context.Context) (*Node, error)
 
+// reportingTo lets the step's Node report its delays as progress.
+func (connect Connect) reportingTo(report func(executor.Progress)) Connect {
+	return func(ctx context.Context) (*Node, error) {
+		n, err := connect(ctx)
+		if err == nil {
+			n.Delayed = func(reason string) { report(executor.Progress{Held: reason}) }
+		}
+		return n, err
+	}
+}
+
 // Registry returns the implementations of the steps of OSD plans.
 func Registry(connect Connect) executor.Registry {
 	registry := executor.Registry{}
@@ -46,12 +57,12 @@ func Registry(connect Connect) executor.Registry {
 		kindDrain, "osd-stop", kindPurge,
 		"osd-forget", "osd-wipe", kindDB, kindReleaseDB, kindRefill,
 	} {
-		registry[kind] = func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
+		registry[kind] = func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			var a Args
 			if err := json.Unmarshal(s.Args, &a); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
 			}
-			return &plannedStep{connect: connect, kind: s.Kind, args: a}, nil
+			return &plannedStep{connect: connect.reportingTo(report), kind: s.Kind, args: a}, nil
 		}
 	}
 	return registry

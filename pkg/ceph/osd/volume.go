@@ -23,7 +23,7 @@ func VolumeDisk(v stack.Volume) storage.DiskID {
 // volume as a disk.
 func VolumeRegistry(connect Connect) executor.Registry {
 	bind := func(steps func(context.Context, *Node, stack.Volume) ([]Step, error)) executor.Make {
-		return func(s plan.Step, _ func(executor.Progress)) (executor.Step, error) {
+		return func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			var a stack.VolumeArgs
 			if err := json.Unmarshal(s.Args, &a); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
@@ -31,7 +31,7 @@ func VolumeRegistry(connect Connect) executor.Registry {
 			if a.Volume.OSD == nil {
 				return nil, fault.New(fault.Invalid, "arguments of step %s: no OSD is specified", s.Kind)
 			}
-			return &volumeStep{connect: connect, volume: a.Volume, steps: steps}, nil
+			return &volumeStep{connect: connect.reportingTo(report), volume: a.Volume, steps: steps}, nil
 		}
 	}
 	return executor.Registry{stack.KindMakeOSD: bind(createOnVolume), stack.KindGrowOSD: bind(growOnVolume)}

@@ -102,7 +102,7 @@ func (s *Status) applyRecord(r Record) {
 	if s.Since.IsZero() {
 		s.Since = r.At
 	}
-	s.Moved, s.Error = r.At, ""
+	s.Moved, s.Error, s.Progress.Held = r.At, "", ""
 	if r.Step != s.Step {
 		s.Step, s.Progress = r.Step, Progress{}
 	}

@@ -140,6 +140,15 @@ func (w *work) shouldSend(r executor.Record, newest bool) bool {
 	}
 }
 
+// isDue reports whether progress must be sent: bytes at intervals, and the start and the end of a delay at once.
+func (w *work) isDue(p executor.Progress) bool {
+	reported := ""
+	if w.last != nil && w.last.Progress != nil {
+		reported = w.last.Progress.Held
+	}
+	return p.Held != reported || p.Total > 0 && time.Since(w.progressAt) >= progressInterval
+}
+
 // reportProgress reports the agent's status of the running step.
 func (u *Uplink) reportProgress(ctx context.Context, w *work) error {
 	list, err := u.Agent.Plans()
@@ -157,7 +166,7 @@ func (u *Uplink) reportProgress(ctx context.Context, w *work) error {
 	case s.Phase == executor.Held:
 		u.work = nil // drop the lease until the plan is resumed
 		return nil
-	case s.Phase == executor.Running && s.Step == w.step && s.Progress.Total > 0 && time.Since(w.progressAt) >= progressInterval:
+	case s.Phase == executor.Running && s.Step == w.step && w.isDue(s.Progress):
 		w.progressAt = time.Now()
 		return u.send(ctx, executor.Record{Event: executor.StepProgress, Step: s.Step, Progress: &s.Progress})
 	case time.Since(w.renewed) < renewAfter:
