@@ -213,10 +213,10 @@ func TestAgentsTakeTheirOrdersFromCoordinators(t *testing.T) {
 	t.Logf("killed leader %s while the plan is %s", leader, n.phase(created.ID))
 	n.await("the OSD is made", func() bool { return n.phase(created.ID) == "completed" })
 	n.run(leader)
-	n.await("a stale plan is refused", func() bool {
-		_, err := n.admin.change(v1.ChangePlanRequest_VERB_APPROVE, rival.ID, rival.Token())
-		return errors.Is(err, fault.Precondition) && strings.Contains(err.Error(), "stale") && strings.Contains(err.Error(), "disks[0].contents")
-	})
+	n.await("the other proposal for the disk is withdrawn", func() bool { return n.phase(rival.ID) == "cancelled" })
+	if _, err := n.admin.change(v1.ChangePlanRequest_VERB_APPROVE, rival.ID, rival.Token()); !errors.Is(err, fault.Precondition) {
+		t.Errorf("approved a withdrawn proposal: %v", err)
+	}
 	if out := n.ceph.Tool(t, "ceph", "osd", "ls"); strings.TrimSpace(out) != "0\n1\n2\n3" {
 		t.Errorf("OSDs: %s", out)
 	}
