@@ -4,7 +4,7 @@
 // A backup is one restic snapshot, with the volume's files in /data or its blocks in /disk.raw. Its tags describe the volume. DESIGN.md
 // explains when a snapshot counts as a backup, and which files a backup may skip.
 //
-// Its subfolders run restic, decide on retention, browse backups, and mirror volumes to another cluster.
+// Its subfolders run restic, decide on retention, browse backups, save buckets, and mirror volumes to another cluster.
 package backup
 
 import (
@@ -31,7 +31,23 @@ const (
 const (
 	TypeRBD    = "rbd"
 	TypeCephFS = "cephfs"
+	// TypeBucket is an S3 bucket, which counts as a volume wherever the difference does not matter.
+	TypeBucket = "bucket"
 )
+
+// Noun returns "volume" or "bucket", for messages and commands.
+func Noun(volumeType string) string {
+	if volumeType == TypeBucket {
+		return "bucket"
+	}
+	return "volume"
+}
+
+// Subject names a volume or a bucket in a message, as in "volume data".
+func Subject(volumeType, name string) string { return Noun(volumeType) + " " + name }
+
+// Subject names the volume or bucket in a message.
+func (v Volume) Subject() string { return Subject(v.Type, v.Name) }
 
 // TypeOf returns the type of a driver's volumes, or "" for a driver that is not Holdfast's.
 func TypeOf(driver storage.Driver) string {

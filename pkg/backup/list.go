@@ -115,7 +115,7 @@ func Require(list []Backup, v Volume, last time.Time) error {
 	if last.IsZero() || slices.ContainsFunc(list, func(b Backup) bool { return b.Volume.Same(v) && !b.Time.Before(last) }) {
 		return nil
 	}
-	return restic.Damaged("the last backup of volume %s has disappeared from the repository", v.Name)
+	return restic.Damaged("the last backup of %s has disappeared from the repository", v.Subject())
 }
 
 // Delete removes a backup. Repository.Prune frees its space.

@@ -91,6 +91,16 @@ func (o Options) excludes(name string) bool {
 	return slices.ContainsFunc(o.Exclude, func(pattern string) bool { return matchesPath(pattern, name) })
 }
 
+// ExcludesBelow reports whether a pattern matches a relative path, or one of its directories.
+func (o Options) ExcludesBelow(name string) bool {
+	for found := len(o.Exclude) > 0; found; name, _, found = strings.CutLast(name, "/") {
+		if o.excludes(name) {
+			return true
+		}
+	}
+	return false
+}
+
 // matchesPath matches the last elements of a relative path, or all of them if the pattern starts with a slash.
 func matchesPath(pattern, name string) bool {
 	parts, elements := strings.Split(strings.Trim(pattern, "/"), "/"), strings.Split(name, "/")

@@ -25,6 +25,8 @@ type Request struct {
 	// Source is a block device for a raw volume, and otherwise a directory that has the volume's snapshot mounted at DataDir. The volume
 	// must not change. With a Snapshot, Save also creates IndexFile in the directory, and removes it.
 	Source string
+	// Producer replaces Source, Snapshot and Changes. It may be nil.
+	Producer Producer
 	// Snapshot identifies the volume's snapshot, if the caller keeps it for the next backup. No other snapshot may ever have this text.
 	Snapshot string
 	// Changes returns what was written since the Snapshot of an earlier backup. If it is nil or fails, all files are read.
@@ -122,6 +124,9 @@ func Save(ctx context.Context, repo restic.Repository, request Request) (Result,
 func (s *saver) isDamaged() bool { return s.result.Damage != nil || s.Policy().Damaged }
 
 func (s *saver) store(ctx context.Context) error {
+	if s.Producer != nil {
+		return s.produce(ctx)
+	}
 	if s.Backup.Volume.Raw {
 		return s.saveDevice(ctx)
 	}
@@ -148,7 +153,7 @@ func (s *saver) write(ctx context.Context, from restic.Source, total storage.Byt
 	from.Host, from.Time, from.Limit = host, s.Backup.Time, s.Backup.Volume.Options.BandwidthLimit
 	from.Tags = slices.Concat([]string{tagPending}, s.Backup.tags(), s.expected)
 	summary, err := s.repo.Backup(ctx, from, func(p restic.Progress) { s.Progress(Progress{Saving, p.Bytes, max(total, p.TotalBytes)}) })
-	if len(from.Also) > 0 { // the index is not one of the volume's files
+	if slices.Contains(from.Also, IndexFile) { // the index is not one of the volume's files
 		summary.Files, summary.Bytes = max(0, summary.Files-1), max(0, summary.Bytes-s.indexSize)
 	}
 	if summary.Snapshot != "" {

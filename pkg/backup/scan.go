@@ -144,6 +144,9 @@ func (b Backup) RestoreSize(installed restic.Version) storage.Bytes {
 	return max(b.Volume.Bytes, (*b.FileBytes+*b.FileBytes/10+metadata)/storage.MiB*storage.MiB)
 }
 
+// BucketLimits describes what no backup of a bucket has.
+const BucketLimits = "older versions of objects, ACLs and the retention periods of Object Lock are left out of a bucket's backups"
+
 // Limits describes what a restore with this version of restic does not bring back as it was.
 func (b Backup) Limits(installed restic.Version) (list []string) {
 	if excluded := b.Volume.Options.Exclude; len(excluded) > 0 {

@@ -53,7 +53,7 @@ func Test(ctx context.Context, repo restic.Repository, request TestRequest) (res
 		if err := testSamples(ctx, repo, b); errors.Is(err, restic.ErrGone) { // another cluster's backup has expired
 			continue
 		} else if err != nil {
-			return result, fmt.Errorf("volume %s: %w", b.Volume.Name, err)
+			return result, fmt.Errorf("%s: %w", b.Volume.Subject(), err)
 		}
 		result.Backups, result.Files = result.Backups+1, result.Files+len(b.samples)
 	}

@@ -31,6 +31,8 @@ type Source struct {
 	Time   time.Time
 	Tags   []string // without commas
 	Parent string   // the snapshot whose unchanged files are not read again; with "", all files are read
+	// IgnoreInodes compares files with those of Parent only by their sizes and modification times.
+	IgnoreInodes bool
 	// Limit is the most bytes that are sent to the storage in a second, or 0.
 	Limit storage.Bytes
 }
@@ -56,6 +58,9 @@ func (r Repository) Backup(ctx context.Context, s Source, progress func(Progress
 		"--tag=" + strings.Join(s.Tags, ",")}
 	if s.Limit > 0 {
 		args = append(args, fmt.Sprintf("--limit-upload=%d", max(1, int64(s.Limit/storage.KiB))))
+	}
+	if s.IgnoreInodes {
+		args = append(args, "--ignore-inode", "--ignore-ctime")
 	}
 	var files []*os.File
 	if len(s.Exclude) > 0 {

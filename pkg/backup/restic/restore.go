@@ -31,8 +31,17 @@ func (r Repository) Restore(ctx context.Context, id, path, into string) error {
 
 // Dump writes the content of a file, or an archive of a directory. It takes no lock.
 func (r Repository) Dump(ctx context.Context, id, path string, to io.Writer) error {
+	return r.dump(ctx, "zip", id, path, to) // tar cannot represent all names of extended attributes
+}
+
+// DumpTar is Dump with an archive that can be read as a stream.
+func (r Repository) DumpTar(ctx context.Context, id, path string, to io.Writer) error {
+	return r.dump(ctx, "tar", id, path, to)
+}
+
+func (r Repository) dump(ctx context.Context, archive, id, path string, to io.Writer) error {
 	output := &watchedWriter{Writer: to}
-	args := []string{"dump", "--no-lock", "--archive=zip", id, path} // tar cannot represent all names of extended attributes
+	args := []string{"dump", "--no-lock", "--archive=" + archive, id, path}
 	_, err := r.runOnce(ctx, command.Cmd{Args: args, Stdout: output})
 	if output.err != nil {
 		return output.err

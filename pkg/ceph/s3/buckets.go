@@ -1,14 +1,9 @@
 package s3
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/xml"
 	"errors"
-	"io"
-	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -18,7 +13,6 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
@@ -26,6 +20,7 @@ import (
 type Bucket struct {
 	Name    string
 	ID      string // unique: a later bucket of the same name has another ID
+	Lineage string // like ID, but resharding does not change it
 	Owner   string
 	Bytes   storage.Bytes
 	Objects int64
@@ -34,7 +29,7 @@ type Bucket struct {
 }
 
 func bucketOf(b admin.Bucket) Bucket {
-	bucket := Bucket{Name: b.Bucket, ID: b.ID, Owner: b.Owner, Quota: quotaOf(b.BucketQuota)}
+	bucket := Bucket{Name: b.Bucket, ID: b.ID, Lineage: b.Marker, Owner: b.Owner, Quota: quotaOf(b.BucketQuota)}
 	if b.CreationTime != nil {
 		bucket.Created = *b.CreationTime
 	}
@@ -105,19 +100,15 @@ func (s *Store) CreateBucket(ctx context.Context, owner, name string, locks bool
 	if b, err := s.Bucket(ctx, name); err == nil {
 		return b, fault.New(fault.Exists, "bucket %s already exists and belongs to %s", name, b.Owner)
 	}
-	user, err := s.User(ctx, owner)
+	client, err := s.AsOwner(ctx, owner, name)
 	if err != nil {
 		return Bucket{}, err
-	}
-	if len(user.Keys) == 0 {
-		return Bucket{}, fault.New(fault.Precondition,
-			"user %s has no key, which is needed to create a bucket: `holdfast bucket user rotate %s` creates one", owner, shell.Quote(owner))
 	}
 	header := http.Header{}
 	if locks {
 		header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
 	}
-	if err := s.put(ctx, user.Keys[0], "/"+name, header, nil); err != nil {
+	if err := client.send(ctx, call{method: http.MethodPut, header: header}, nil); err != nil {
 		return Bucket{}, s.wrapError("create bucket "+name, err)
 	}
 	return s.Bucket(ctx, name)
@@ -150,15 +141,12 @@ func (s *Store) CreateBucketWith(ctx context.Context, owner, name string, o Buck
 
 // KeepVersions enables versioning for a bucket.
 func (s *Store) KeepVersions(ctx context.Context, b Bucket) error {
-	owner, err := s.User(ctx, b.Owner)
+	client, err := s.AsOwner(ctx, b.Owner, b.Name)
 	if err != nil {
 		return err
 	}
-	if len(owner.Keys) == 0 {
-		return fault.New(fault.Precondition, "user %s has no key", b.Owner)
-	}
 	const body = `<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>Enabled</Status></VersioningConfiguration>`
-	return s.wrapError("turn on versioning for bucket "+b.Name, s.put(ctx, owner.Keys[0], "/"+b.Name+"?versioning=", nil, []byte(body)))
+	return client.SetSetting(ctx, Versioning, body)
 }
 
 // SetBucketQuota sets a bucket's quota.
@@ -169,43 +157,4 @@ func (s *Store) SetBucketQuota(ctx context.Context, b Bucket, q Quota) error {
 // DeleteBucket deletes a bucket, with its objects if purge is set. Otherwise it returns fault.Precondition if the bucket is not empty.
 func (s *Store) DeleteBucket(ctx context.Context, name string, purge bool) error {
 	return s.wrapError("delete bucket "+name, s.api.RemoveBucket(ctx, admin.Bucket{Bucket: name, PurgeObject: &purge}))
-}
-
-// s3ErrorBody is the body of an S3 error response.
-type s3ErrorBody struct {
-	Code    string
-	Message string
-}
-
-// put sends an S3 PUT request, signed with a user's key.
-func (s *Store) put(ctx context.Context, key Key, path string, header http.Header, body []byte) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, s.access.Endpoint+path, bytes.NewReader(body))
-	if err != nil {
-		return err //nolint:wrapcheck // the caller adds context
-	}
-	maps.Copy(request.Header, header)
-	if err := key.Sign(request, sha256.Sum256(body)); err != nil {
-		return err
-	}
-	response, err := s.http.Do(request)
-	if err != nil {
-		return err //nolint:wrapcheck // the caller adds context
-	}
-	defer response.Body.Close()
-	reply, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
-	if err != nil || response.StatusCode < http.StatusMultipleChoices {
-		return err //nolint:wrapcheck // the caller adds context
-	}
-	var said s3ErrorBody
-	_ = xml.Unmarshal(reply, &said) // without a body, the status is the message
-	text := "the gateway has refused the request: " + cmp.Or(strings.TrimSpace(said.Code+" "+said.Message), response.Status)
-	switch response.StatusCode {
-	case http.StatusConflict:
-		return fault.New(fault.Exists, "%s", text)
-	case http.StatusForbidden:
-		return fault.New(fault.Denied, "%s", text)
-	case http.StatusBadRequest:
-		return fault.New(fault.Invalid, "%s", text)
-	}
-	return fault.New(fault.Unavailable, "%s", text)
 }

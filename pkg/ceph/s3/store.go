@@ -1,4 +1,4 @@
-// Package s3 manages users and buckets through the admin API of a Ceph object gateway.
+// Package s3 manages users and buckets through the admin API of a Ceph object gateway, and reads and writes objects.
 package s3
 
 import (
@@ -53,10 +53,14 @@ type Key struct {
 
 // Sign signs an S3 request. The body parameter is the SHA-256 hash of the request's body.
 func (k Key) Sign(request *http.Request, body [sha256.Size]byte) error {
-	sum := hex.EncodeToString(body[:])
+	return k.sign(request, hex.EncodeToString(body[:]))
+}
+
+func (k Key) sign(request *http.Request, sum string) error {
 	request.Header.Set("X-Amz-Content-Sha256", sum)
 	as := aws.Credentials{AccessKeyID: k.ID, SecretAccessKey: k.Secret.Reveal()}
-	return v4.NewSigner().SignHTTP(request.Context(), as, request, sum, "s3", "us-east-1", time.Now()) //nolint:wrapcheck // the caller adds context
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })      // S3 signs the path as it is sent
+	return signer.SignHTTP(request.Context(), as, request, sum, "s3", "us-east-1", time.Now()) //nolint:wrapcheck // the caller adds context
 }
 
 // accessFile returns the path of the file that stores the Access of the gateway's admin user.
@@ -115,7 +119,7 @@ const readTimeout = 30 * time.Second
 type byMethod struct{ reads, others *http.Transport }
 
 func (t byMethod) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodGet {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return t.reads.RoundTrip(r)
 	}
 	return t.others.RoundTrip(r)
@@ -132,7 +136,10 @@ func Open(a Access) (*Store, error) {
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, network, cmp.Or(a.Address, address))
 	}
-	transport := &http.Transport{DialContext: dial, TLSHandshakeTimeout: 5 * time.Second, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
+	transport := &http.Transport{
+		DialContext: dial, TLSHandshakeTimeout: 5 * time.Second, MaxIdleConnsPerHost: 16, IdleConnTimeout: 30 * time.Second,
+		DisableCompression: true, // it would unpack an object with Content-Encoding: gzip
+	}
 	if len(a.CA) > 0 {
 		pool := x509.NewCertPool()
 		if !pool.AppendCertsFromPEM(a.CA) {

@@ -113,6 +113,24 @@ func (s *Store) CreateUser(ctx context.Context, name, displayName string) (User,
 	return userOf(u), nil
 }
 
+// CreateUserLike creates a user with the names, keys and limits of another, but without its caps. It generates a key if that user has
+// none. If a step fails, it deletes the user again.
+func (s *Store) CreateUserLike(ctx context.Context, want User) (User, error) {
+	want.Caps = nil
+	first := admin.User{ID: want.Name, DisplayName: cmp.Or(want.DisplayName, want.Name), GenerateKey: new(len(want.Keys) == 0)}
+	if len(want.Keys) > 0 { // so that the user can be recognised after a kill
+		first.Keys = []admin.UserKeySpec{{AccessKey: want.Keys[0].ID, SecretKey: want.Keys[0].Secret.Reveal()}}
+	}
+	if _, err := s.api.CreateUser(ctx, first); err != nil {
+		return User{}, s.wrapError("create user "+want.Name, err)
+	}
+	user, err := s.Settle(ctx, want)
+	if err != nil {
+		err = errors.Join(err, s.DeleteUser(context.WithoutCancel(ctx), want.Name))
+	}
+	return user, err
+}
+
 // DeleteUser deletes a user that has no buckets; fault.Precondition if it has some.
 func (s *Store) DeleteUser(ctx context.Context, name string) error {
 	buckets, err := s.Buckets(ctx, name)

@@ -1,0 +1,187 @@
+package bucket
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
+)
+
+// Settings is the content of SettingsFile.
+type Settings struct {
+	Bucket    string                `json:"bucket"`
+	Documents map[s3.Setting]string `json:"documents"`
+	// Owner is nil in the backup of a Kubernetes tenant.
+	Owner *Owner `json:"owner,omitempty"`
+}
+
+// Owner is an S3 user. Its caps are never stored.
+type Owner struct {
+	Name         string        `json:"name"`
+	DisplayName  string        `json:"display_name"`
+	Keys         []OwnerKey    `json:"keys"`
+	MaxBuckets   int           `json:"max_buckets,omitempty"`
+	QuotaBytes   storage.Bytes `json:"quota_bytes,omitempty"`
+	QuotaObjects int64         `json:"quota_objects,omitempty"`
+}
+
+// OwnerKey is an s3.Key whose secret can be written.
+type OwnerKey struct {
+	ID     string `json:"access_key"`
+	Secret string `json:"secret_key"`
+}
+
+// OwnerOf converts a user.
+func OwnerOf(u s3.User) *Owner {
+	o := &Owner{Name: u.Name, DisplayName: u.DisplayName, MaxBuckets: u.MaxBuckets, QuotaBytes: u.Quota.Bytes, QuotaObjects: u.Quota.Objects}
+	for _, k := range u.Keys {
+		o.Keys = append(o.Keys, OwnerKey{k.ID, k.Secret.Reveal()})
+	}
+	return o
+}
+
+// User is the inverse of OwnerOf.
+func (o Owner) User() s3.User {
+	u := s3.User{Name: o.Name, DisplayName: o.DisplayName, MaxBuckets: o.MaxBuckets}
+	u.Quota = s3.Quota{Bytes: o.QuotaBytes, Objects: o.QuotaObjects}
+	for _, k := range o.Keys {
+		u.Keys = append(u.Keys, s3.Key{ID: k.ID, Secret: storage.NewSecret(k.Secret)})
+	}
+	return u
+}
+
+// The keys in backup.Volume.Parameters. The first two have the names that an ObjectBucketClaim uses for its quota.
+const (
+	MaxSize    = "maxSize"
+	MaxObjects = "maxObjects"
+	// FixedName is the spec.bucketName of a claim.
+	FixedName = "bucketName"
+)
+
+// Parameters describes a quota for backup.Volume.
+func Parameters(q s3.Quota) map[string]string {
+	return map[string]string{MaxSize: strconv.FormatInt(int64(q.Bytes), 10), MaxObjects: strconv.FormatInt(q.Objects, 10)}
+}
+
+// QuotaOf is the inverse of Parameters. A value that cannot be read is no limit.
+func QuotaOf(parameters map[string]string) (q s3.Quota) {
+	q.Bytes, _ = storage.ParseBytes(parameters[MaxSize])
+	q.Objects, _ = strconv.ParseInt(parameters[MaxObjects], 10, 64)
+	return q
+}
+
+func restorable() []s3.Setting {
+	return []s3.Setting{s3.Versioning, s3.CORS, s3.BucketTags, s3.Policy, s3.Lifecycle}
+}
+
+// ReadSettings returns a bucket's settings, without its owner.
+func ReadSettings(ctx context.Context, c s3.Client) (Settings, error) {
+	s := Settings{Bucket: c.Bucket, Documents: map[s3.Setting]string{}}
+	for _, name := range append(restorable(), s3.ObjectLock) {
+		document, err := c.Setting(ctx, name)
+		if err != nil {
+			return s, err
+		}
+		if document != "" {
+			s.Documents[name] = document
+		}
+	}
+	return s, nil
+}
+
+// LoadSettings returns the settings in a backup.
+func LoadSettings(ctx context.Context, repo restic.Repository, id string) (s Settings, err error) {
+	const maxSize = 16 << 20
+	err = stream(ctx, func(ctx context.Context, to io.Writer) error { return repo.Dump(ctx, id, "/"+SettingsFile, to) },
+		func(from io.Reader) error {
+			text, err := io.ReadAll(io.LimitReader(from, maxSize))
+			if err == nil && json.Unmarshal(text, &s) != nil { // its error could quote a key
+				err = restic.Damaged("the bucket's settings in backup %.8s cannot be read", id)
+			}
+			return err
+		})
+	return s, err
+}
+
+// Held returns the settings that need a confirmation, because they publish or delete objects. They may have been withdrawn since the
+// backup.
+func (s Settings) Held() (names []s3.Setting) {
+	if policy := s.Documents[s3.Policy]; policy != "" && isPublic(policy) {
+		names = append(names, s3.Policy)
+	}
+	if s.Documents[s3.Lifecycle] != "" {
+		names = append(names, s3.Lifecycle)
+	}
+	return names
+}
+
+// HeldDocuments returns the texts of Held, by their names.
+func (s Settings) HeldDocuments() map[string]string {
+	documents := map[string]string{}
+	for _, name := range s.Held() {
+		documents[string(name)] = s.Documents[name]
+	}
+	return documents
+}
+
+// DescribeHeld returns a text such as "a public policy and lifecycle rules", or "".
+func (s Settings) DescribeHeld() string {
+	var parts []string
+	for _, name := range s.Held() {
+		parts = append(parts, map[s3.Setting]string{s3.Policy: "a public policy", s3.Lifecycle: "lifecycle rules"}[name])
+	}
+	return strings.Join(parts, " and ")
+}
+
+// isPublic is true unless each statement clearly denies, or names its users.
+func isPublic(policy string) bool {
+	type statement struct {
+		Effect    string
+		Principal any
+	}
+	var document struct{ Statement jsontext.Value }
+	var list []statement
+	if jsonv2.Unmarshal([]byte(policy), &document) != nil { // it refuses repeated names, of which the gateway may use any
+		return true
+	}
+	if document.Statement.Kind() == '{' {
+		document.Statement = slices.Concat([]byte("["), document.Statement, []byte("]"))
+	}
+	if jsonv2.Unmarshal(document.Statement, &list) != nil {
+		return true
+	}
+	return slices.ContainsFunc(list, func(s statement) bool {
+		return s.Effect != "Deny" && (s.Principal == nil || strings.Contains(fmt.Sprint(s.Principal), "*"))
+	})
+}
+
+// Apply gives a bucket the settings that it lacks. It leaves out those of Held unless they are confirmed.
+func (s Settings) Apply(ctx context.Context, c s3.Client, isConfirmed bool) (err error) {
+	for _, name := range restorable() {
+		document := s.Documents[name]
+		if document == "" || !isConfirmed && slices.Contains(s.Held(), name) {
+			continue
+		}
+		if name == s3.Policy {
+			document = regexp.MustCompile(`(arn:aws:s3:[^:"]*:[^:"]*:)`+regexp.QuoteMeta(strings.ToValidUTF8(s.Bucket, ""))+`(["/]|\\/)`).
+				ReplaceAllString(document, "${1}"+c.Bucket+"${2}")
+		}
+		present, failed := c.Setting(ctx, name)
+		if failed == nil && present == "" {
+			failed = c.SetSetting(ctx, name, document)
+		}
+		err = errors.Join(err, failed)
+	}
+	return err
+}
