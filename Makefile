@@ -141,6 +141,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -bench . -benchtime 1x -timeout 1h ./tests/bench/settings
 	@tests/deps.sh test
 	go test -run '^$$' -bench Shares -benchtime 1x -timeout 30m ./tests/machine/cluster
+	go -C tests/machine/s3 test -run '^$$' -bench BucketBackup -benchtime 1x -timeout 2h .
 	go test -run '^$$' -bench Growth -benchtime 1x -timeout 1h ./tests/machine/cluster
 	go test -run '^$$' -bench Backup -benchtime 1x -timeout 3h ./tests/machine/cluster
 	go test -run '^$$' -bench Mirror -benchtime 1x -timeout 30m ./tests/machine/single

@@ -11172,6 +11172,50 @@ spec:
                 x-kubernetes-validations:
                 - message: 'want the number to keep for at least one period, as in {daily: 7}'
                   rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0) + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+              bucketSelector:
+                description: BucketSelector selects ObjectBucketClaims in the same way. They get backups, but neither snapshots nor a mirror.
+                properties:
+                  matchExpressions:
+                    description: matchExpressions is a list of label selector requirements. The requirements are ANDed.
+                    items:
+                      description: |-
+                        A label selector requirement is a selector that contains values, a key, and an operator that
+                        relates the key and values.
+                      properties:
+                        key:
+                          description: key is the label key that the selector applies to.
+                          type: string
+                        operator:
+                          description: |-
+                            operator represents a key's relationship to a set of values.
+                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                          type: string
+                        values:
+                          description: |-
+                            values is an array of string values. If the operator is In or NotIn,
+                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                            the values array must be empty. This array is replaced during a strategic
+                            merge patch.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
               job:
                 description: BackupJobSpec configures the Jobs that back up, test and restore.
                 properties:
@@ -11424,12 +11468,14 @@ spec:
                 description: VolumeSnapshotClassName is the class of the snapshots, for the claims of its driver. By default the operator chooses a class.
                 maxLength: 253
                 type: string
-            required:
-            - selector
             type: object
             x-kubernetes-validations:
             - message: 'spec: want snapshots, or a repository for backups, or a mirror'
               rule: has(self.snapshots) || has(self.repository) || has(self.mirror)
+            - message: 'spec.selector: is required, unless there is a bucketSelector'
+              rule: has(self.selector) || has(self.bucketSelector)
+            - message: 'spec.repository: is required for spec.bucketSelector'
+              rule: '!has(self.bucketSelector) || has(self.repository)'
             - message: 'spec.repository: is required for spec.backups'
               rule: '!has(self.backups) || has(self.repository)'
             - message: 'spec.backupOptions.at: a rule with hourly backups has no time of day'
@@ -11464,6 +11510,9 @@ spec:
                       type: boolean
                     backupRequest:
                       description: BackupRequest is the last value of the annotation holdfast.io/backup-now for which a backup has finished or failed.
+                      type: string
+                    bucket:
+                      description: Bucket is the bucket of an ObjectBucketClaim.
                       type: string
                     keptSnapshot:
                       description: |-
@@ -11523,6 +11572,7 @@ spec:
                       - peer
                       type: object
                     name:
+                      description: Name starts with obc/ for an ObjectBucketClaim.
                       type: string
                     readAll:
                       description: ReadAll is the reason why the last good backup skipped no file. It is empty for a first backup, and for a block volume.
@@ -11537,7 +11587,7 @@ spec:
                       description: Snapshots is the number of scheduled snapshots that are ready.
                       type: integer
                     type:
-                      description: Type is rbd or cephfs. It is empty for a volume of another driver.
+                      description: Type is rbd, cephfs or bucket. It is empty for a volume of another driver.
                       type: string
                     uid:
                       description: |-
@@ -11932,10 +11982,11 @@ spec:
                     pattern: ^[0-9a-f]{8,64}$
                     type: string
                   type:
-                    description: Type is needed only if an RBD volume and a CephFS volume have the same name.
+                    description: Type is needed only if volumes or buckets of several types have the same name.
                     enum:
                     - rbd
                     - cephfs
+                    - bucket
                     type: string
                   volume:
                     description: Volume is the name of the claim that was backed up, or of a volume on a machine.
@@ -11943,7 +11994,9 @@ spec:
                     type: string
                 type: object
               claim:
-                description: RestoredClaim describes the new claim. Its volumeMode is that of the backup.
+                description: |-
+                  RestoredClaim describes the new claim. Its volumeMode is that of the backup. The backup of a bucket becomes an
+                  ObjectBucketClaim, and needs a class for buckets.
                 properties:
                   accessModes:
                     description: |-
@@ -11962,6 +12015,9 @@ spec:
                       type: string
                     description: Annotations are the claim's annotations, for example those by which Helm recognises the objects of a release.
                     type: object
+                  bucketRules:
+                    description: BucketRules also restores a bucket's public policy and lifecycle rules, which can publish or delete objects.
+                    type: boolean
                   labels:
                     additionalProperties:
                       type: string
@@ -12187,6 +12243,19 @@ spec:
                 properties:
                   block:
                     type: boolean
+                  bucket:
+                    description: OriginalBucket describes a bucket that was backed up.
+                    properties:
+                      maxObjects:
+                        format: int64
+                        type: integer
+                      maxSize:
+                        format: int64
+                        type: integer
+                      name:
+                        description: Name is the spec.bucketName of its claim.
+                        type: string
+                    type: object
                   bytes:
                     format: int64
                     type: integer
@@ -12339,7 +12408,7 @@ spec:
                 - started
                 type: object
               volumeName:
-                description: VolumeName is the PersistentVolume, once it has all of the data.
+                description: VolumeName is the PersistentVolume, or obc/NAME for a bucket, once it has all of the data.
                 type: string
             type: object
         required:

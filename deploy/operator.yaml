@@ -25,8 +25,8 @@ rules:
     resources: [events] # Nodes have no namespace, so their events go to the namespace default
     verbs: [create]
   - apiGroups: [objectbucket.io]
-    resources: [objectbucketclaims] # in all namespaces
-    verbs: [get, list, watch, patch]
+    resources: [objectbucketclaims] # in all namespaces; create: for a VolumeRestore
+    verbs: [get, list, watch, patch, create]
   - apiGroups: [objectbucket.io]
     resources: [objectbucketclaims/status]
     verbs: [patch]
@@ -367,7 +367,8 @@ metadata: {name: holdfast-passphrase}
 spec: {policyName: holdfast-passphrase, validationActions: [Deny]}
 ---
 # An ObjectBucketClaim can be in any namespace, along with the Secret and ConfigMap that contain the bucket's connection details.
-# Outside its own namespace, the operator may create and delete only those two. They have the claim's name and are deleted with it.
+# Outside its own namespace, the operator may create and delete only those two. They have the claim's name, with a suffix during
+# a restore, and are deleted with it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-claims}
@@ -384,7 +385,7 @@ spec:
   validations:
     - expression: >-
         variables.it.metadata.?ownerReferences.orValue([]).exists(o, o.apiVersion == 'objectbucket.io/v1alpha1' && o.kind == 'ObjectBucketClaim' &&
-        o.name == variables.it.metadata.name && o.?controller.orValue(false)) &&
+        variables.it.metadata.name in [string(o.name), string(o.name) + '-holdfast-restoring'] && o.?controller.orValue(false)) &&
         variables.it.?type.orValue('Opaque') == 'Opaque'
       message: Holdfast's operator may create and delete only those Secrets and ConfigMaps that belong to an ObjectBucketClaim
 ---
@@ -451,7 +452,7 @@ spec:
     - expression: >-
         !variables.pod.?automountServiceAccountToken.orValue(true) && !has(variables.pod.initContainers) &&
         !variables.pod.?hostNetwork.orValue(false) && !variables.pod.?hostPID.orValue(false) && !variables.pod.?hostIPC.orValue(false) &&
-        variables.pod.?volumes.orValue([]).all(v, has(v.persistentVolumeClaim) || has(v.secret) || has(v.emptyDir)) &&
+        variables.pod.?volumes.orValue([]).all(v, has(v.persistentVolumeClaim) || has(v.secret) || has(v.configMap) || has(v.emptyDir)) &&
         variables.pod.containers.all(c, c.?command.orValue([]) == ['holdfast-operator', 'backup-job'] &&
         !c.?securityContext.?privileged.orValue(false) && c.?securityContext.?capabilities.?add.orValue([]).all(name,
         name in ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'MKNOD', 'SETFCAP']))

@@ -118,6 +118,53 @@ spec:
                     {daily: 7}'
                   rule: self.?hourly.orValue(0) + self.?daily.orValue(0) + self.?weekly.orValue(0)
                     + self.?monthly.orValue(0) + self.?yearly.orValue(0) > 0
+              bucketSelector:
+                description: BucketSelector selects ObjectBucketClaims in the same
+                  way. They get backups, but neither snapshots nor a mirror.
+                properties:
+                  matchExpressions:
+                    description: matchExpressions is a list of label selector requirements.
+                      The requirements are ANDed.
+                    items:
+                      description: |-
+                        A label selector requirement is a selector that contains values, a key, and an operator that
+                        relates the key and values.
+                      properties:
+                        key:
+                          description: key is the label key that the selector applies
+                            to.
+                          type: string
+                        operator:
+                          description: |-
+                            operator represents a key's relationship to a set of values.
+                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                          type: string
+                        values:
+                          description: |-
+                            values is an array of string values. If the operator is In or NotIn,
+                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                            the values array must be empty. This array is replaced during a strategic
+                            merge patch.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
               job:
                 description: BackupJobSpec configures the Jobs that back up, test
                   and restore.
@@ -388,12 +435,14 @@ spec:
                   class.
                 maxLength: 253
                 type: string
-            required:
-            - selector
             type: object
             x-kubernetes-validations:
             - message: 'spec: want snapshots, or a repository for backups, or a mirror'
               rule: has(self.snapshots) || has(self.repository) || has(self.mirror)
+            - message: 'spec.selector: is required, unless there is a bucketSelector'
+              rule: has(self.selector) || has(self.bucketSelector)
+            - message: 'spec.repository: is required for spec.bucketSelector'
+              rule: '!has(self.bucketSelector) || has(self.repository)'
             - message: 'spec.repository: is required for spec.backups'
               rule: '!has(self.backups) || has(self.repository)'
             - message: 'spec.backupOptions.at: a rule with hourly backups has no time
@@ -436,6 +485,9 @@ spec:
                       description: BackupRequest is the last value of the annotation
                         holdfast.io/backup-now for which a backup has finished or
                         failed.
+                      type: string
+                    bucket:
+                      description: Bucket is the bucket of an ObjectBucketClaim.
                       type: string
                     keptSnapshot:
                       description: |-
@@ -506,6 +558,7 @@ spec:
                       - peer
                       type: object
                     name:
+                      description: Name starts with obc/ for an ObjectBucketClaim.
                       type: string
                     readAll:
                       description: ReadAll is the reason why the last good backup
@@ -524,8 +577,8 @@ spec:
                         that are ready.
                       type: integer
                     type:
-                      description: Type is rbd or cephfs. It is empty for a volume
-                        of another driver.
+                      description: Type is rbd, cephfs or bucket. It is empty for
+                        a volume of another driver.
                       type: string
                     uid:
                       description: |-

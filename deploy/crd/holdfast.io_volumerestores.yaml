@@ -75,11 +75,12 @@ spec:
                     pattern: ^[0-9a-f]{8,64}$
                     type: string
                   type:
-                    description: Type is needed only if an RBD volume and a CephFS
-                      volume have the same name.
+                    description: Type is needed only if volumes or buckets of several
+                      types have the same name.
                     enum:
                     - rbd
                     - cephfs
+                    - bucket
                     type: string
                   volume:
                     description: Volume is the name of the claim that was backed up,
@@ -88,8 +89,9 @@ spec:
                     type: string
                 type: object
               claim:
-                description: RestoredClaim describes the new claim. Its volumeMode
-                  is that of the backup.
+                description: |-
+                  RestoredClaim describes the new claim. Its volumeMode is that of the backup. The backup of a bucket becomes an
+                  ObjectBucketClaim, and needs a class for buckets.
                 properties:
                   accessModes:
                     description: |-
@@ -110,6 +112,10 @@ spec:
                     description: Annotations are the claim's annotations, for example
                       those by which Helm recognises the objects of a release.
                     type: object
+                  bucketRules:
+                    description: BucketRules also restores a bucket's public policy
+                      and lifecycle rules, which can publish or delete objects.
+                    type: boolean
                   labels:
                     additionalProperties:
                       type: string
@@ -350,6 +356,20 @@ spec:
                 properties:
                   block:
                     type: boolean
+                  bucket:
+                    description: OriginalBucket describes a bucket that was backed
+                      up.
+                    properties:
+                      maxObjects:
+                        format: int64
+                        type: integer
+                      maxSize:
+                        format: int64
+                        type: integer
+                      name:
+                        description: Name is the spec.bucketName of its claim.
+                        type: string
+                    type: object
                   bytes:
                     format: int64
                     type: integer
@@ -515,8 +535,8 @@ spec:
                 - started
                 type: object
               volumeName:
-                description: VolumeName is the PersistentVolume, once it has all of
-                  the data.
+                description: VolumeName is the PersistentVolume, or obc/NAME for a
+                  bucket, once it has all of the data.
                 type: string
             type: object
         required:

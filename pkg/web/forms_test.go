@@ -232,7 +232,7 @@ func TestMessagesLinkToControlsAndCountCorrectly(t *testing.T) {
 func TestTasksAndRefusalsAreKorean(t *testing.T) {
 	b := protectedSite(t).newVisitor("Accept-Language", "ko")
 	b.useLink()
-	wantResponse(t, b.open("backups", ""), http.StatusOK, "photos 볼륨을 usb 대상에 백업", "중단됨", `value="repeat-job"`, "!backup of volume")
+	wantResponse(t, b.open("backups", ""), http.StatusOK, "usb 대상에 photos 백업", "중단됨", `value="repeat-job"`, "!backup of volume")
 	b.refusal = fault.New(fault.Exists, "volume a exists")
 	wantResponse(t, b.open("storage", "verb=create-volume&type=rbd&name=a&size=1&unit=GiB"), http.StatusUnprocessableEntity,
 		"이미 사용 중인 이름", "volume a exists")

@@ -27,7 +27,7 @@ func (v *view) nameInLists(volume model.Volume) string {
 }
 
 func (v backupsView) isAbout(p statusapi.Protected, volume model.Volume) bool {
-	return v.nameInLists(volume) == p.Volume && volume.Shared == (p.Type == "cephfs")
+	return p.Bucket == "" && v.nameInLists(volume) == p.Volume && volume.Shared == (p.Type == "cephfs")
 }
 
 // KnowsBackups reports whether the schedules and the targets are current.
@@ -39,7 +39,7 @@ func (v backupsView) Backups() listOf[backupRow] {
 	of := v.Volume()
 	for _, p := range matching(v.view, v.Protected, func(p statusapi.Protected) string { return p.Volume }) {
 		switch row := (backupRow{Protected: p, Badge: v.backupState(p)}); {
-		case of != nil && !v.isAbout(p, *of):
+		case of != nil && !v.isAbout(p, *of), v.Page == "buckets" && p.Bucket != v.Query.Get("bucket"):
 		case row.Badge.Tone == fine:
 			good = append(good, row)
 		default:
@@ -85,49 +85,72 @@ func (v backupsView) backupState(p statusapi.Protected) badge {
 	return badge{fine, "backup.good"}
 }
 
-// coverage is a group of volumes that are equally well backed up.
-type coverage struct {
+// coverage is a group of volumes or buckets that are equally well backed up.
+type coverage[T any] struct {
 	badge
-	listOf[model.Volume]
+	listOf[T]
+}
+
+// The levels of a volume or bucket, by its best backup.
+const noBackup, manualBackup, faultyBackup, scheduledBackup = 0, 1, 2, 3
+
+// protectedKey identifies a volume or a bucket.
+type protectedKey struct {
+	name           string
+	shared, bucket bool
+}
+
+func (v backupsView) levels() map[protectedKey]int {
+	levels, hasRule := map[protectedKey]int{}, map[protectedKey]bool{}
+	for _, p := range v.Protected {
+		level := scheduledBackup
+		switch state := v.backupState(p); {
+		case p.LastBackup.IsZero():
+			level = noBackup
+		case cmp.Or(p.Backups, noRule) == noRule:
+			level = manualBackup
+		case state.Tone != fine && state.Tone != busy:
+			level = faultyBackup
+		}
+		k := protectedKey{cmp.Or(p.Bucket, p.Volume), p.Type == "cephfs", p.Bucket != ""}
+		levels[k], hasRule[k] = max(levels[k], level), hasRule[k] || cmp.Or(p.Backups, noRule) != noRule
+		if levels[k] == manualBackup && hasRule[k] { // the schedule has not succeeded yet
+			levels[k] = faultyBackup
+		}
+	}
+	return levels
 }
 
 // Coverage groups the volumes by their best backup. It is empty if there is no volume.
-func (v backupsView) Coverage() (groups []coverage) {
-	const none, manual, faulty, scheduled = 0, 1, 2, 3
-	type key struct {
-		name   string
-		shared bool
+func (v backupsView) Coverage() []coverage[model.Volume] {
+	levels := v.levels()
+	volumes := slices.SortedFunc(slices.Values(v.Storage.Volumes), func(a, b model.Volume) int {
+		return cmp.Compare(volumeTitle(a), volumeTitle(b))
+	})
+	return coverageOf(v.view, "", volumes, volumeRowBytes, func(x model.Volume) int {
+		return levels[protectedKey{name: v.nameInLists(x), shared: x.Shared}]
+	})
+}
+
+// BucketCoverage is Coverage for the buckets.
+func (v backupsView) BucketCoverage() []coverage[model.Bucket] {
+	levels := v.levels()
+	return coverageOf(v.view, "buckets-", v.Storage.Buckets, func(b model.Bucket) int { return 100 + 2*escapedLength(b.Name) },
+		func(b model.Bucket) int { return levels[protectedKey{name: b.Name, bucket: true}] })
+}
+
+func coverageOf[T any](v *view, prefix string, all []T, rowBytes, levelOf func(T) int) (groups []coverage[T]) {
+	var byLevel [scheduledBackup + 1][]T
+	for _, x := range all {
+		byLevel[levelOf(x)] = append(byLevel[levelOf(x)], x)
 	}
-	levels, hasRule := map[key]int{}, map[key]bool{}
-	for _, p := range v.Protected {
-		level := scheduled
-		switch state := v.backupState(p); {
-		case p.LastBackup.IsZero():
-			level = none
-		case cmp.Or(p.Backups, noRule) == noRule:
-			level = manual
-		case state.Tone != fine && state.Tone != busy:
-			level = faulty
-		}
-		k := key{p.Volume, p.Type == "cephfs"}
-		levels[k], hasRule[k] = max(levels[k], level), hasRule[k] || cmp.Or(p.Backups, noRule) != noRule
-		if levels[k] == manual && hasRule[k] { // the schedule has not succeeded yet
-			levels[k] = faulty
-		}
-	}
-	var volumes [scheduled + 1][]model.Volume
-	for _, x := range v.Storage.Volumes {
-		level := levels[key{v.nameInLists(x), x.Shared}]
-		volumes[level] = append(volumes[level], x)
-	}
-	for level, name := range []string{"none", "manual", "faulty"} {
-		if list := volumes[level]; len(list) > 0 {
-			slices.SortFunc(list, func(a, b model.Volume) int { return cmp.Compare(volumeTitle(a), volumeTitle(b)) })
-			groups = append(groups, coverage{v.badge(careful, "coverage."+name+"#", len(list)), pageOf(v.view, name, list, 4000, volumeRowBytes)})
+	for level, name := range []string{prefix + "none", prefix + "manual", prefix + "faulty"} {
+		if list := byLevel[level]; len(list) > 0 {
+			groups = append(groups, coverage[T]{v.badge(careful, "coverage."+name+"#", len(list)), pageOf(v, name, list, 4000, rowBytes)})
 		}
 	}
-	if n := len(volumes[scheduled]); n > 0 {
-		groups = append(groups, coverage{badge: v.badge(fine, "coverage.scheduled#", n)})
+	if n := len(byLevel[scheduledBackup]); n > 0 {
+		groups = append(groups, coverage[T]{badge: v.badge(fine, "coverage."+prefix+"scheduled#", n)})
 	}
 	return groups
 }

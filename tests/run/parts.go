@@ -64,7 +64,8 @@ func quickParts() []part {
 
 // concurrent lists the packages in which goroutines share state. ./pkg/ceph/native is one too, but needs a cluster.
 var concurrent = []string{
-	"./cmd/...", "./csi/...", "./images/...", "./pkg/backup/mirror/...", "./pkg/base/...", "./pkg/ceph", "./pkg/ceph/cephtest",
+	"./cmd/...", "./csi/...", "./images/...", "./pkg/backup/bucket", "./pkg/backup/mirror/...", "./pkg/base/...", "./pkg/ceph",
+	"./pkg/ceph/cephtest",
 	"./pkg/ceph/config", "./pkg/ceph/daemon", "./pkg/ceph/headroom", "./pkg/ceph/osd", "./pkg/ceph/osd/backingfile", "./pkg/ceph/rescue",
 	"./pkg/ceph/s3", "./pkg/ceph/survey", "./pkg/control/agent/...", "./pkg/control/coordinator", "./pkg/control/coordinator/coordinatorapi",
 	"./pkg/control/coordinator/raftnode", "./pkg/control/pools", "./pkg/control/rebalance", "./pkg/control/support", "./pkg/disk",

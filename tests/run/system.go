@@ -132,7 +132,7 @@ func systemParts() []part {
 			run: []command{test("-timeout 20m", "./tests/csi/faults")},
 		},
 		{
-			name: "s3", shows: "the gateway for S3, by clients that others wrote", minutes: 4, cores: 0.4,
+			name: "s3", shows: "the gateway for S3, by clients that others wrote; backups of buckets", minutes: 7, cores: 0.4,
 			run: []command{testModule("-timeout 20m", "tests/machine/s3")},
 		},
 		{

@@ -191,10 +191,15 @@ type RestoreRequest struct {
 	As         string            `json:"as,omitempty"`
 	Bytes      storage.Bytes     `json:"bytes,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"` // replace those in the backup; an empty value removes one
-	// With a Path, only that file or directory is restored, into the directory Into.
+	// With a Path, only that file or directory is restored, into the directory Into. Without Into, objects return to a bucket.
 	Path   string `json:"path,omitempty"`
 	Into   string `json:"into,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
+	// Owner replaces the owner of a bucket with an existing user. NewKeys restores a user without its keys. BucketRules confirms a public
+	// policy and lifecycle rules.
+	Owner       string `json:"owner,omitempty"`
+	NewKeys     bool   `json:"new_keys,omitempty"`
+	BucketRules bool   `json:"bucket_rules,omitempty"`
 	// Untrusted is set if a user without root may have forged the backup.
 	Untrusted bool `json:"untrusted,omitempty"`
 	// PathBytes and IntoBytes replace Path and Into, because JSON strings lose the bytes that are not UTF-8.
@@ -219,6 +224,19 @@ type Restored struct {
 	// Schedule is nil if the volume has no rules.
 	Schedule *statusapi.Protected `json:"schedule,omitempty"`
 	Warnings []string             `json:"warnings,omitempty"`
+	Bucket   *RestoredBucket      `json:"bucket,omitempty"`
+}
+
+// RestoredBucket is the part of the result that only a bucket has.
+type RestoredBucket struct {
+	Objects  int64 `json:"objects"`
+	Existing int64 `json:"existing"` // those of Objects that the bucket had already, and that were left unchanged
+	// Owner is empty if objects were added to an existing bucket. Keys has the IDs of its keys.
+	Owner     string   `json:"owner,omitempty"`
+	IsNewUser bool     `json:"new_user,omitempty"`
+	Keys      []string `json:"keys,omitempty"`
+	// Rules has the public "policy" and the "lifecycle" rules of the backup, which need RestoreRequest.BucketRules.
+	Rules map[string]string `json:"rules,omitempty"`
 }
 
 // FilesRequest lists a path of the newest backup that matches, or finds a pattern in all backups that match.

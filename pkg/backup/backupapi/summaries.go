@@ -17,11 +17,11 @@ func (s Saved) AllWarnings(command string) (list []string) {
 			s.Target, command, codes.BackupTestFailed))
 	}
 	if s.Emptied {
-		list = append(list, fmt.Sprintf("volume %s is empty, although an earlier backup has files: `%s backup list %s` shows which one",
-			s.Volume.Name, command, shell.Quote(s.Volume.Name)))
+		list = append(list, fmt.Sprintf("%s is empty, although an earlier backup has files: `%s backup list %s` shows which one",
+			s.Volume.Subject(), command, shell.Quote(s.Volume.Name)))
 	}
 	for _, warning := range s.Warnings {
-		list = append(list, fmt.Sprintf("volume %s: %s", s.Volume.Name, warning))
+		list = append(list, fmt.Sprintf("%s: %s", s.Volume.Subject(), warning))
 	}
 	return list
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -21,9 +22,9 @@ import (
 // BackupCommand returns `holdfast backup`.
 func BackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "backup", Short: "Back up volumes to a disk, S3, SFTP or a REST server, and restore them",
+		Use: "backup", Short: "Back up volumes and buckets to a disk, S3, SFTP or a REST server, and restore them",
 		Long: "restic stores the backups, encrypted and deduplicated, and can read them without Holdfast. Add a target, and then give each " +
-			"volume a schedule with `holdfast volume protect`.",
+			"volume a schedule with `holdfast volume protect`, and each bucket with `holdfast bucket protect`. VOLUME can also be a bucket.",
 	}
 	cmd.AddCommand(backupTargetCommand(), backupRun(), backupStatus(), backupList(), backupFiles(), backupFind(),
 		connect.WithKeyExport(backupRestore()), backupTest(), backupDelete())
@@ -31,20 +32,30 @@ func BackupCommand() *cobra.Command {
 }
 
 func addTypeFlag(cmd *cobra.Command) {
-	cmd.Flags().String("type", "", "rbd or cephfs, if volumes of both types have the name")
-	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"rbd", "cephfs"}, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().String("type", "", "rbd, cephfs or bucket, if several have the name")
+	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(types(), cobra.ShellCompDirectiveNoFileComp))
+}
+
+func types() []string { return []string{backup.TypeRBD, backup.TypeCephFS, backup.TypeBucket} }
+
+func typeFlag(cmd *cobra.Command) (string, error) {
+	name, _ := cmd.Flags().GetString("type")
+	if name != "" && !slices.Contains(types(), name) {
+		return "", fault.New(fault.Invalid, "--type %q is not rbd, cephfs or bucket", name)
+	}
+	return name, nil
 }
 
 func backupRun() *cobra.Command {
 	var request backupapi.RunRequest
 	cmd := &cobra.Command{
-		Use: "run [VOLUME]", Short: "Back up a volume now, or all volumes that have a rule for backups",
+		Use: "run [VOLUME]", Short: "Back up a volume or a bucket now, or all that have a rule for backups",
 		Long: "The volume can stay in use, because the backup reads a snapshot. A backup that is made by this command never expires; " +
 			"`holdfast backup delete` removes it.",
 		Example: "  holdfast backup run data\n  holdfast backup run data --to usb",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if request.Type, err = connect.TypeFlag(cmd); err != nil {
+			if request.Type, err = typeFlag(cmd); err != nil {
 				return err
 			}
 			request.Volume = console.FirstArg(args)
@@ -59,6 +70,9 @@ func backupRun() *cobra.Command {
 					s.ShortID(), s.Volume.Name, s.Target, strconv.FormatInt(s.Files, 10), strconv.FormatInt(s.Unchanged, 10), s.Size.String(),
 					s.Added.String(),
 				})
+			}
+			if slices.ContainsFunc(saved, func(s backupapi.Saved) bool { return s.Volume.Type == backup.TypeBucket }) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "note:", backup.BucketLimits)
 			}
 			return errors.Join(console.Emit(cmd, saved, t, nil), err)
 		},
@@ -96,7 +110,7 @@ func backupList() *cobra.Command {
 		Example: "  holdfast backup list\n  holdfast backup list data --from usb",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if query.Type, err = connect.TypeFlag(cmd); err != nil {
+			if query.Type, err = typeFlag(cmd); err != nil {
 				return err
 			}
 			query.Name = console.FirstArg(args)
@@ -179,8 +193,8 @@ func backupDelete() *cobra.Command {
 			}
 			b := found[0]
 			it := console.DestroyTarget{
-				What: fmt.Sprintf("the backup of volume %q from %s", b.Volume.Name, console.LocalTime(b.Time)), PromptText: b.ShortID(),
-				Token: console.TokenOf([]string{b.ID}),
+				What:       fmt.Sprintf("the backup of %s %q from %s", backup.Noun(b.Volume.Type), b.Volume.Name, console.LocalTime(b.Time)),
+				PromptText: b.ShortID(), Token: console.TokenOf([]string{b.ID}),
 			}
 			if dryRun {
 				fmt.Fprintf(cmd.ErrOrStderr(), "- backup %s on target %s (dry run: nothing was deleted)\n", b.ShortID(), b.Target)

@@ -36,7 +36,7 @@ func (o *filesOptions) complete(cmd *cobra.Command, args []string) (err error) {
 	if o.Name, o.Path = args[0], []byte(console.FirstArg(args[1:])); o.Name == "" {
 		return fault.New(fault.Invalid, "name a volume: `%s backup list` shows those that have backups", console.Self(cmd))
 	}
-	if o.Type, err = connect.TypeFlag(cmd); err == nil && o.at != "" {
+	if o.Type, err = typeFlag(cmd); err == nil && o.at != "" {
 		o.At, err = parseLatestTime(o.at, time.Local)
 	}
 	return err
@@ -103,7 +103,7 @@ func backupFind() *cobra.Command {
 			}
 			files, err := connect.StreamSupervisor(cmd, backupapi.Find, o.FilesRequest)
 			if len(files) == 0 && err == nil {
-				err = fault.New(fault.NotFound, "no backup of volume %s has %q: for a part of a name, use wildcards, as in '*tax*'", o.Name, args[1])
+				err = fault.New(fault.NotFound, "no backup of %s has %q: for a part of a name, use wildcards, as in '*tax*'", o.Name, args[1])
 			}
 			if len(files) == 0 {
 				return err

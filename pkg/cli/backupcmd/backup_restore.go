@@ -5,14 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
@@ -30,13 +34,14 @@ type restoreOptions struct {
 func backupRestore() *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Use: "restore [VOLUME]", Short: "Restore a volume, a single path, or all volumes",
+		Use: "restore [VOLUME]", Short: "Restore a volume, a bucket, a single path, or everything",
 		Long: "A restore overwrites nothing. It creates a new volume with the type, size, file system and parameters of the backup, or " +
 			"with --path writes into a directory. A volume that is restored under its own name also gets its schedule back. If the restore " +
 			"fails or is interrupted, the incomplete volume is removed.\n\n" +
 			"If the newest backup has no files although an older one has, or if several clusters have backups of the volume and the newest " +
 			"is not this cluster's, the command fails and names two backups: choose one with --id.\n\n" +
-			"--all restores the newest backup of every volume that does not exist, including volumes that were deleted on purpose. If it " +
+			"A bucket comes back with its owner and the old keys. --path without --into adds missing objects to the bucket.\n\n" +
+			"--all restores the newest backup of every volume and bucket that does not exist, even if it was deleted on purpose. If it " +
 			"cannot restore one, it restores the others and then fails.",
 		Example: "  holdfast backup restore data --as data-old --at 2027-01-05\n" +
 			"  holdfast backup restore data --path docs/tax.pdf --into /tmp/found\n  holdfast backup restore --all",
@@ -55,7 +60,7 @@ func backupRestore() *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&o.all, "all", false, "restore every volume that does not exist")
+	flags.BoolVar(&o.all, "all", false, "restore every volume and bucket that does not exist")
 	flags.BoolVar(&o.shares, "shares", false, "also restore the volumes' SMB and NFS shares, with their users and groups but no passwords")
 	flags.StringVar(&o.As, "as", "", "`NAME` of the new volume (default: the name in the backup)")
 	flags.StringVar(&o.at, "at", "", `use the last backup at or before this local `+"`TIME`"+`: 2027-01-05 or "2027-01-05 14:30"`)
@@ -66,6 +71,9 @@ func backupRestore() *cobra.Command {
 	flags.StringVar(&o.Into, "into", "", "`DIRECTORY` for --path")
 	flags.StringVar(&o.size, "size", "", "size of the new volume (default: the size in the backup)")
 	flags.StringToStringVar(&o.Parameters, "parameter", nil, "replace a StorageClass parameter of the backup, NAME=VALUE; can be repeated")
+	flags.StringVar(&o.Owner, "owner", "", "give a bucket to this existing `USER`")
+	flags.BoolVar(&o.NewKeys, "new-keys", false, "restore a bucket's owner without its old keys")
+	flags.BoolVar(&o.BucketRules, "bucket-rules", false, "also restore a bucket's public policy and lifecycle rules")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show which backups would be restored, and check that they have the path")
 	sharecmd.AddDisableServersFlag(cmd)
 	addTypeFlag(cmd)
@@ -82,12 +90,12 @@ func (o *restoreOptions) complete(cmd *cobra.Command, volume string) (err error)
 		return fault.New(fault.Invalid, "--as, --path, --id and --size apply to one volume, not to --all")
 	case o.shares && o.As+o.Path != "":
 		return fault.New(fault.Invalid, "--shares applies to whole volumes under their own names, not to --as or --path")
-	case (o.Path == "") != (o.Into == ""):
-		return fault.New(fault.Invalid, "--path and --into must be used together")
-	case o.Path != "" && o.As+o.size != "":
-		return fault.New(fault.Invalid, "--path creates no volume, so --as and --size do not apply")
+	case o.Path == "" && o.Into != "":
+		return fault.New(fault.Invalid, "--into needs --path")
+	case o.Into != "" && o.As+o.size != "":
+		return fault.New(fault.Invalid, "--into creates no volume, so --as and --size do not apply")
 	}
-	if o.Type, err = connect.TypeFlag(cmd); err != nil {
+	if o.Type, err = typeFlag(cmd); err != nil {
 		return err
 	}
 	if o.at != "" {
@@ -129,7 +137,14 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 			from += " (taken by another cluster)"
 		}
 		what := cmp.Or(r.Path, r.From.Volume.Type+" volume "+r.Volume)
+		if b := r.Bucket; b != nil {
+			what = describeRestoredBucket(r.Volume, *b, r.Skipped)
+		}
 		switch {
+		case r.Skipped && r.Bucket != nil && len(r.Bucket.Rules) > 0 && dryRun:
+			fmt.Fprintf(w, "+ the rules that %s lacks, from %s (dry run: nothing was restored)\n", what, from)
+		case r.Skipped && r.Bucket != nil && len(r.Bucket.Rules) > 0:
+			fmt.Fprintf(w, "restored the rules that %s lacked, from %s\n", what, from)
 		case r.Skipped:
 			fmt.Fprintf(w, "%s exists, and was left unchanged\n", what)
 		case dryRun:
@@ -140,11 +155,16 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		if s := r.Schedule; s != nil {
 			fmt.Fprintf(w, "  schedule: %s\n", describeSchedule(*s))
 		}
+		if r.Bucket != nil && dryRun {
+			for _, name := range slices.Sorted(maps.Keys(r.Bucket.Rules)) {
+				fmt.Fprintf(w, "  %s: %s\n", name, backup.Printable(strings.Join(strings.Fields(r.Bucket.Rules[name]), " ")))
+			}
+		}
 		for _, warning := range r.Warnings {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: volume %s: %s\n", cmp.Or(r.Volume, r.From.Volume.Name), warning)
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", backup.Subject(r.From.Volume.Type, cmp.Or(r.Volume, r.From.Volume.Name)), warning)
 		}
 	}
-	if r := results[0]; len(results) == 1 && r.Volume != "" && !r.Skipped && !dryRun {
+	if r := results[0]; len(results) == 1 && r.Volume != "" && !r.Skipped && !dryRun && r.Bucket == nil {
 		words := []string{r.Volume, "/mnt/" + r.Volume, "--type", r.From.Volume.Type}
 		if r.From.Volume.Raw {
 			words = append(words, "--block")
@@ -153,8 +173,26 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 	}
 }
 
+func describeRestoredBucket(name string, b backupapi.RestoredBucket, isSkipped bool) string {
+	text := "bucket " + name
+	if isSkipped {
+		return text
+	}
+	if b.Owner != "" {
+		text += " of user " + backup.Printable(b.Owner)
+	}
+	text = plural.Count(int(b.Objects-b.Existing), "object") + " into " + text
+	if b.Existing > 0 {
+		text += fmt.Sprintf(" (%d more existed, and were left unchanged)", b.Existing)
+	}
+	return text
+}
+
 func describeSchedule(p statusapi.Protected) string {
-	text := "snapshots " + p.Snapshots + "; backups " + p.Backups
+	text := "backups " + p.Backups
+	if p.Bucket == "" {
+		text = "snapshots " + p.Snapshots + "; " + text
+	}
 	if p.Target != "" {
 		text += " to " + p.Target
 	}

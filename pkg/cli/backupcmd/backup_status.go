@@ -151,4 +151,8 @@ func PrintBackups(w io.Writer, s *statusapi.Status) {
 	if more := len(list) - maxProtectedLines; more > 0 {
 		fmt.Fprintf(w, "          and %d with newer backups: see `holdfast backup status`\n", more)
 	}
+	if s.S3 != nil && len(s.S3.WithoutBackup) > 0 {
+		fmt.Fprintf(w, "%-9s no backup of %s: %s; see `holdfast bucket protect --help`\n", label,
+			plural.Count(len(s.S3.WithoutBackup), "bucket"), plural.List(s.S3.WithoutBackup, maxProtectedLines))
+	}
 }

@@ -1,9 +1,16 @@
-package volumecmd
+package backupcmd
 
 import (
+	"cmp"
+	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
@@ -24,6 +31,28 @@ func TestDryRunWarnsOfWhatARuleWouldDelete(t *testing.T) {
 		warnOfSurplus(&out, statusapi.Protected{Target: "usb", AppendOnly: c.appendOnly, Surplus: c.surplus})
 		if got := out.String(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q, want %q", c.surplus, got, c.want)
+		}
+	}
+}
+
+func TestProtectShorterRuleInScript(t *testing.T) {
+	early := []statusapi.EarlyExpiry{{Name: "data-auto-1", Time: time.Now(), Expires: time.Now()}}
+	for name, c := range map[string]struct {
+		surplus   *statusapi.Surplus
+		yes, want bool
+	}{
+		"the rule keeps as much":    {&statusapi.Surplus{Early: []statusapi.EarlyExpiry{}}, false, true},
+		"it keeps less":             {&statusapi.Surplus{Early: early}, false, false},
+		"that is confirmed":         {&statusapi.Surplus{Early: early}, true, true},
+		"the target cannot be read": {&statusapi.Surplus{Early: []statusapi.EarlyExpiry{}, BackupsError: "not mounted"}, false, false},
+	} {
+		cmd := &cobra.Command{}
+		AddProtectFlags(cmd, &backupapi.ProtectRequest{})
+		cmd.SetIn(strings.NewReader("y\n"))
+		cmd.SetErr(io.Discard)
+		err := cmp.Or(cmd.Flags().Set("yes", fmt.Sprint(c.yes)), confirmEarlyExpiry(cmd, statusapi.Protected{Surplus: c.surplus}))
+		if (err == nil) != c.want || err != nil && !strings.Contains(err.Error(), "--yes") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

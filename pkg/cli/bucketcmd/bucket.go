@@ -24,7 +24,7 @@ func BucketCommand() *cobra.Command {
 		Long: "These commands manage the object store of a cluster that runs an S3 gateway: `holdfast up --s3` starts one. " +
 			"Use any S3 client to write and read objects.",
 	}
-	cmd.AddCommand(bucketCreate(), bucketList(), bucketShow(), bucketSet(), bucketDelete(), bucketUserCommand())
+	cmd.AddCommand(bucketCreate(), bucketList(), bucketShow(), bucketSet(), bucketProtect(), bucketDelete(), bucketUserCommand())
 	return cmd
 }
 

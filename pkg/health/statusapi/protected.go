@@ -7,6 +7,8 @@ import "time"
 type Protected struct {
 	Volume string `json:"volume"`
 	Type   string `json:"type"`
+	// Bucket is the name of a bucket. On a machine, Volume has it too.
+	Bucket string `json:"bucket,omitempty"`
 	// Snapshots and Backups are rules such as "daily=7,weekly=4", or "none".
 	Snapshots     string    `json:"snapshots"`
 	LastSnapshot  time.Time `json:"last_snapshot,omitzero"`

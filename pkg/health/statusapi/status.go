@@ -118,6 +118,8 @@ type S3 struct {
 	Bytes   int64  `json:"bytes"`
 	Garbage int    `json:"garbage"` // RADOS objects that wait for garbage collection; -1 if unknown
 	Error   string `json:"error,omitempty"`
+	// WithoutBackup names the buckets that have no backup.
+	WithoutBackup []string `json:"without_backup,omitempty"`
 }
 
 // Daemon is a supervised process.

@@ -29,8 +29,11 @@ const (
 	RepositoryDir = "/repository"
 	SecretDir     = "/secret"
 	ScratchDir    = "/tmp"
-	SSHConfigDir  = "/etc/ssh/ssh_config.d"
-	ReportFile    = "/dev/termination-log"
+	// BucketKeyDir has the Secret of an ObjectBucketClaim, and BucketDir its ConfigMap.
+	BucketKeyDir = "/bucket-key"
+	BucketDir    = "/bucket"
+	SSHConfigDir = "/etc/ssh/ssh_config.d"
+	ReportFile   = "/dev/termination-log"
 )
 
 // The values of Request.Action.
@@ -68,6 +71,9 @@ type Request struct {
 	// MayBePlaceholder is true if the claim has no backup yet, and neither a restore nor the user has confirmed its content.
 	MayBePlaceholder bool `json:"mayBePlaceholder,omitempty"`
 	Dense            bool `json:"dense,omitempty"` // see backup.RestoreDevice
+	// BucketAccess names the Secret and the ConfigMap of a bucket. BucketRules confirms its public policy and lifecycle rules.
+	BucketAccess string `json:"bucketAccess,omitempty"`
+	BucketRules  bool   `json:"bucketRules,omitempty"`
 }
 
 // maxArgument is a little less than Linux's limit for one argument of a program, in bytes.
@@ -111,6 +117,7 @@ type Report struct {
 	Raw       bool          `json:"raw,omitempty"`
 	Encrypted bool          `json:"encrypted,omitempty"`
 	Claim     backup.Claim  `json:"claim,omitzero"`
+	Bucket    *FoundBucket  `json:"bucket,omitempty"`
 
 	Files int64 `json:"files,omitempty"`
 	// For these, see backup.Result.

@@ -25,6 +25,9 @@ const maxNamed = 20
 // choose returns the one backup that a selector means. If several namespaces or machines have a volume of that name in the repository, it
 // prefers the given namespace, and otherwise does not guess.
 func choose(list []backup.Backup, s backup.Selector, namespace string, now time.Time) (backup.Backup, error) {
+	if s.Type == "" && s.ID == "" { // the operator asks for a bucket by its type
+		list = slices.DeleteFunc(slices.Clone(list), func(b backup.Backup) bool { return b.Volume.Type == backup.TypeBucket })
+	}
 	byOrigin, names := map[string][]backup.Backup{}, map[string]bool{}
 	for _, b := range list {
 		origin := namespaceOf(b)
@@ -112,7 +115,7 @@ func (j *job) find(ctx context.Context) error {
 	}
 	r, v := &j.report, b.Volume
 	r.ID, r.Time, r.Volume, r.Bytes, r.Raw, r.Encrypted = b.ID, b.Time, v.Name, v.Bytes, v.Raw, v.Parameters[EncryptedParameter] == "true"
-	r.Claim, r.Warning = v.Claim, strings.Join(b.Limits(version), "; ")
+	r.Claim, r.Warning, r.Bucket = v.Claim, strings.Join(b.Limits(version), "; "), foundBucket(v)
 	return nil
 }
 
@@ -121,6 +124,8 @@ func (j *job) restore(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case b.Volume.Type == backup.TypeBucket:
+		return j.restoreBucket(ctx, b)
 	case b.Volume.Raw:
 		return backup.RestoreDevice(ctx, j.repo, b, j.path(Device), j.Dense, func(done storage.Bytes) {
 			j.logProgress(backup.Progress{Step: backup.Saving, Done: done, Total: b.Volume.Bytes})

@@ -36,8 +36,12 @@ func (j *job) save(ctx context.Context) (err error) {
 	} else if b.Volume.Type == backup.TypeRBD {
 		b.Volume.Filesystem = backup.FilesystemOf(j.path(VolumeDir, backup.DataDir))
 	}
+	var producer backup.Producer
+	if b.Volume.Type == backup.TypeBucket {
+		producer = j.saveBucket
+	}
 	result, err := backup.Save(ctx, j.repo, backup.Request{
-		Backup: b, Source: source, Progress: j.logProgress, Snapshot: j.Snapshot, Changes: j.changes,
+		Backup: b, Producer: producer, Source: source, Progress: j.logProgress, Snapshot: j.Snapshot, Changes: j.changes,
 		Policy: func() backup.Policy { return backup.Policy{Keep: j.Keep, Damaged: j.KeepAll} },
 	})
 	if errors.Is(err, restic.ErrUnreadable) && os.Geteuid() != 0 {
@@ -74,7 +78,7 @@ const AnnotationNewData = "holdfast.io/new-data"
 func checkNoPredecessor(list []backup.Backup, b backup.Backup) error {
 	namespaceUID := func(b backup.Backup) string { return b.Volume.Cluster[strings.LastIndex(b.Volume.Cluster, "/")+1:] }
 	list = slices.DeleteFunc(slices.Clone(list), func(old backup.Backup) bool {
-		return old.Volume.Name != b.Volume.Name || namespaceOf(old) != namespaceOf(b)
+		return old.Volume.Subject() != b.Volume.Subject() || namespaceOf(old) != namespaceOf(b)
 	})
 	if len(list) == 0 || slices.ContainsFunc(list, func(old backup.Backup) bool { return namespaceUID(old) == namespaceUID(b) }) {
 		return nil

@@ -48,6 +48,8 @@ type Config struct {
 	RequireFormat func(ctx context.Context, format int) error
 	// DescribeShare returns the settings of a volume's SMB or NFS share, or nil. The function may be nil.
 	DescribeShare func(ctx context.Context, volumeID string) (*share.Description, error)
+	// Gateway is called only after the start.
+	Gateway func() Gateway
 	// PeerOf returns the peer to which a volume is mirrored, or "". The function may be nil.
 	PeerOf func(driver storage.Driver, volume string) string
 	// HasMachine reports whether a machine still belongs to the cluster. It may be nil.

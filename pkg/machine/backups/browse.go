@@ -25,6 +25,8 @@ type Content struct {
 	browse.Tree
 	Volume string
 	Time   time.Time
+
+	IsBucket bool
 }
 
 func (s *Service) runJob(ctx context.Context, do func(context.Context, *session) error) error {
@@ -46,7 +48,8 @@ func (s *Service) Browse(ctx context.Context, from Source, work func(context.Con
 			if i < 0 {
 				return cmp.Or(err, fault.New(fault.NotFound, "target %s no longer has backup %.8s", from.Target, from.Backup))
 			}
-			return work(ctx, Content{browse.Backup{Repository: repo, Backup: all[i]}, all[i].Volume.Name, all[i].Time})
+			b := all[i]
+			return work(ctx, Content{browse.Backup{Repository: repo, Backup: b}, b.Volume.Name, b.Time, b.Volume.Type == backup.TypeBucket})
 		})
 	})
 }

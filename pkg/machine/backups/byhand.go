@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
 // runByHand backs up one volume, or all that have a rule for backups.
@@ -79,15 +79,21 @@ func (x saver) volumesToRun(ctx context.Context, request backupapi.RunRequest) (
 		all, err := x.view(ctx)
 		list = slices.DeleteFunc(all.volumes, func(v volumeState) bool { return v.Backups.IsZero() })
 		if err == nil && len(list) == 0 {
-			err = fault.New(fault.NotFound, "no volume has a rule for backups: name a volume, or see `%s`", x.Command("volume", "protect", "--help"))
+			err = fault.New(fault.NotFound, "nothing has a rule for backups: name a volume or a bucket, or see `%s`",
+				x.Command("volume", "protect", "--help"))
 		}
 		return list, err
 	}
-	r, err := x.findVolume(ctx, request.Volume, request.Type)
+	r, err := x.findProtectable(ctx, request.Volume, request.Type)
+	if errors.Is(err, fault.NotFound) && request.Type == "" && x.Gateway().IsOn() && s3.CheckBucketName(request.Volume) == nil {
+		if bucket, failed := x.findBucket(ctx, request.Volume); !errors.Is(failed, fault.NotFound) {
+			r, err = bucket, failed
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	err = x.updateVolume(ctx, backup.TypeOf(r.Driver), r.Name, func(v *volumeState) error {
+	err = x.updateVolume(ctx, r.kind, r.name, func(v *volumeState) error {
 		err := v.claim(r)
 		list = []volumeState{*v}
 		return err

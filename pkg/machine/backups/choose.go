@@ -44,7 +44,9 @@ func choose(found []backupapi.Backup, selector backup.Selector, now time.Time) (
 	all := withoutTargets(found)
 	newest := selector.Newest(all, now)
 	if len(newest) > 1 && selector.Name != "" {
-		return nil, fault.New(fault.Invalid, "both an rbd and a cephfs volume were named %q: use --type rbd or --type cephfs", selector.Name)
+		one, other := newest[0].Volume.Type, newest[1].Volume.Type
+		return nil, fault.Advise(fault.New(fault.Invalid, "backups of the types %s and %s have the name %q", one, other, selector.Name),
+			fault.CommandLine, ": use --type %s or --type %s", one, other)
 	}
 	var tooNew []string
 	for _, latest := range (backup.Selector{}).Newest(all, now) {

@@ -21,12 +21,12 @@ import (
 // only as earlier ones, because a last backup there would make the volume's rule expire them.
 func (x repositories) recordExisting(ctx context.Context, t target, all []backup.Backup) (err error) {
 	for _, b := range (backup.Selector{}).Newest(all, x.Now()) {
-		r, unread := x.lookUp(ctx, record.KindVolume, backup.DriverOf(b.Volume.Type), b.Volume.Name)
+		r, unread := x.namesake(ctx, b.Volume)
 		err = errors.Join(err, unread)
-		if r == nil || r.Name != b.Volume.Name {
+		if r.name != b.Volume.Name {
 			continue
 		}
-		failed := x.updateVolume(ctx, b.Volume.Type, r.Name, func(v *volumeState) error {
+		failed := x.updateVolume(ctx, b.Volume.Type, r.name, func(v *volumeState) error {
 			if err := v.claim(r); err != nil {
 				return err
 			}
@@ -44,6 +44,19 @@ func (x repositories) recordExisting(ctx context.Context, t target, all []backup
 		}
 	}
 	return err
+}
+
+// namesake returns the zero value if nothing has the name and type of a backup's volume.
+func (x repositories) namesake(ctx context.Context, v backup.Volume) (protectable, error) {
+	if v.Type == backup.TypeBucket {
+		found, _ := x.findBucket(ctx, v.Name) // a target can be added without a gateway
+		return found, nil
+	}
+	r, err := x.lookUp(ctx, record.KindVolume, backup.DriverOf(v.Type), v.Name)
+	if r == nil {
+		return protectable{}, err
+	}
+	return protectableOf(r), err
 }
 
 // recordEarlier enters the backups under a restored volume's name.
@@ -68,6 +81,9 @@ func (s *Service) withoutReplaced(ctx context.Context, rows []statusapi.Protecte
 	ctx, cancel := context.WithTimeout(ctx, lineagesTimeout)
 	defer cancel()
 	return slices.DeleteFunc(rows, func(row statusapi.Protected) bool {
+		if row.Type == backup.TypeBucket {
+			return false
+		}
 		found, _ := client.Admin().Lookup(ctx, volumeapi.Query{Kind: record.KindVolume, Driver: backup.DriverOf(row.Type), Name: row.Volume})
 		return len(found) > 0 && row.Lineage != "" && LineageOf(found[0]) != row.Lineage
 	})

@@ -57,7 +57,7 @@ func (s *Service) AdoptSchedules(
 		}
 		defer x.wake.Wake()
 		return x.updateVolume(ctx, v.Type, v.Name, func(v *volumeState) error {
-			err := v.claim(r)
+			err := v.claim(protectableOf(r))
 			x.scheduler.adopt(ctx, v, rules, targetName)
 			return err
 		})

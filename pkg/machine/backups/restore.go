@@ -35,10 +35,11 @@ func (x restorer) restore(ctx context.Context, request backupapi.RestoreRequest)
 		return nil, err
 	}
 	chosen, err := x.chooseSome(found.backups, request.Selector)
+	slices.SortStableFunc(chosen, newestBucketsFirst)
 	for _, b := range chosen {
 		result, failed := x.restoreOne(ctx, b, request, found.backups)
 		if failed != nil {
-			err = errors.Join(err, fmt.Errorf("restore volume %s: %w", b.Volume.Name, failed))
+			err = errors.Join(err, fmt.Errorf("restore %s: %w", b.Volume.Subject(), failed))
 			continue
 		}
 		if request.ID != "" && found.damage != nil {
@@ -69,10 +70,17 @@ func (x restorer) restoreOne(
 			return err
 		}
 		result.Warnings = b.Limits(version)
-		if request.Path != "" {
+		switch {
+		case request.Into != "":
 			result.Path, err = restorePath(ctx, repo, b.Backup, request)
-		} else if err = x.restoreWhole(ctx, repo, version, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
-			err = fault.Advise(err, "restore-files", "; if the volume is full, choose a larger one with --size")
+		case b.Volume.Type == backup.TypeBucket:
+			return x.restoreBucket(ctx, repo, request, others, &result)
+		case request.Path != "":
+			return fault.Advise(fault.New(fault.Invalid, "the path of a volume needs a directory"), fault.CommandLine, ": add --into DIRECTORY")
+		default:
+			if err = x.restoreWhole(ctx, repo, version, request, others, &result); errors.Is(err, fault.Exhausted) && !b.Volume.Raw {
+				err = fault.Advise(err, "restore-files", "; if the volume is full, choose a larger one with --size")
+			}
 		}
 		if errors.Is(err, restic.ErrDamaged) {
 			return fault.Advise(fmt.Errorf("%w; nothing was restored from backup %s", err, b.ShortID()), "other-backup",

@@ -20,7 +20,7 @@ func (x restorer) planRules(ctx context.Context, name string, others []backupapi
 		result.Warnings = append(result.Warnings, fmt.Sprintf(format, args...))
 	}
 	protect := func(words ...string) string {
-		return x.Command(append([]string{"volume", "protect", name}, words...)...)
+		return x.Command(append([]string{backup.Noun(old.Type), "protect", name}, words...)...)
 	}
 	if old.Commands {
 		warn("commands ran before or after this volume's snapshots, and are not restored: set them again with `%s`",
@@ -48,7 +48,7 @@ func (x restorer) planRules(ctx context.Context, name string, others []backupapi
 	backups := old.Backups
 	if problem != "" {
 		v.Options, backups = backup.Options{}, retention.Rule{}
-		warn("the volume has no schedule for backups, because %s. To set it again, run `%s`", problem, protect(ruleFlags(old)...))
+		warn("it has no schedule for backups, because %s. To set it again, run `%s`", problem, protect(ruleFlags(old)...))
 	} else if !backups.IsZero() && !slices.ContainsFunc(all.targets, func(t target) bool { return t.Name == targetName }) {
 		warn("the scheduled backups go to target %s, which this cluster lacks: add it, or choose another one with `%s`",
 			targetName, protect("--to", "TARGET"))

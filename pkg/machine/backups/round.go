@@ -143,6 +143,9 @@ func (r round) begin(ctx context.Context, listed volumeState) *turn {
 	if err == nil && !r.isWanted(v) {
 		return nil
 	}
+	if v.isBucket() { // its size may be any
+		return &turn{volume: v, isLarge: true, err: err}
+	}
 	found, _ := r.lookUp(ctx, record.KindVolume, v.driver(), v.Name) // the backup reports that
 	isLarge := found != nil && (found.Block || found.Bytes > smallVolume) || v.Commands.Machine != "" || v.Options.BandwidthLimit > 0
 	return &turn{volume: v, isLarge: isLarge, err: err}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
@@ -44,13 +45,37 @@ func LineageOf(r volumeapi.Record) string { return lineageOf(&r) }
 // lineageOf identifies a volume among those of its name. Unlike the ID, the time of its creation survives a rollback.
 func lineageOf(r *volumeapi.Record) string { return strconv.FormatInt(r.Created.UnixNano(), 36) }
 
-// claim makes a state describe this volume. It forgets what belongs to a deleted volume of the same name.
-func (v *volumeState) claim(r *volumeapi.Record) error {
-	if v.Restoring != nil && r.Context[backupapi.RestoreMark] == v.Restoring.Token {
-		return fault.New(fault.Busy, "volume %s is being restored", r.Name)
+// protectable is a volume or a bucket that exists.
+type protectable struct {
+	name, kind, lineage string
+	volume              *volumeapi.Record // nil for a bucket
+	bucket              s3.Bucket
+}
+
+func protectableOf(r *volumeapi.Record) protectable {
+	return protectable{name: r.Name, kind: backup.TypeOf(r.Driver), lineage: lineageOf(r), volume: r}
+}
+
+// findProtectable looks only for a volume if the type is "".
+func (x *access) findProtectable(ctx context.Context, name, kind string) (protectable, error) {
+	if kind == backup.TypeBucket {
+		return x.findBucket(ctx, name)
 	}
-	if v.ID != lineageOf(r) {
-		*v = volumeState{Name: v.Name, Type: v.Type, ID: lineageOf(r)}
+	r, err := x.findVolume(ctx, name, kind)
+	if err != nil {
+		return protectable{}, err
+	}
+	return protectableOf(r), nil
+}
+
+// claim makes a state describe this volume or bucket. It forgets what belongs to a deleted one of the same name.
+func (v *volumeState) claim(p protectable) error {
+	if r := v.Restoring; r != nil && (p.volume == nil && cmp.Or(v.ID, p.lineage) == p.lineage ||
+		p.volume != nil && p.volume.Context[backupapi.RestoreMark] == r.Token) {
+		return fault.New(fault.Busy, "%s", cmp.Or(r.Error, v.subject()+" is being restored"))
+	}
+	if v.ID != p.lineage {
+		*v = volumeState{Name: v.Name, Type: v.Type, ID: p.lineage}
 	}
 	return nil
 }
@@ -75,7 +100,7 @@ func (v *volumeState) setRules(snapshots, backups retention.Rule, target string,
 
 // protect changes a volume's rules, and returns its state.
 func (x scheduler) protect(ctx context.Context, request backupapi.ProtectRequest) ([]statusapi.Protected, error) {
-	r, err := x.findVolume(ctx, request.Volume, request.Type)
+	r, err := x.findProtectable(ctx, request.Volume, request.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +108,7 @@ func (x scheduler) protect(ctx context.Context, request backupapi.ProtectRequest
 	if err != nil {
 		return nil, err
 	}
-	result := volumeState{Name: r.Name, Type: backup.TypeOf(r.Driver)}
+	result := volumeState{Name: r.name, Type: r.kind}
 	var commands commandPair
 	x.commanding.RLock()
 	defer x.commanding.RUnlock()
@@ -93,14 +118,14 @@ func (x scheduler) protect(ctx context.Context, request backupapi.ProtectRequest
 		}
 		err := x.applyRequest(ctx, v, request)
 		if err == nil {
-			commands, err = x.applyOptions(ctx, v, r, request)
+			commands, err = x.applyOptions(ctx, v, r.volume, request)
 		}
 		result = *v
 		return err
 	}
 	old := result
 	if request.DryRun {
-		if i := slices.IndexFunc(all.volumes, func(v volumeState) bool { return v.key() == result.key() && v.ID == lineageOf(r) }); i >= 0 {
+		if i := slices.IndexFunc(all.volumes, func(v volumeState) bool { return v.key() == result.key() && v.ID == r.lineage }); i >= 0 {
 			old, result = all.volumes[i], all.volumes[i]
 		}
 		err = change(&result)
@@ -132,8 +157,11 @@ func (x scheduler) applyRequest(ctx context.Context, v *volumeState, request bac
 	case request.Target != "":
 		err = fault.New(fault.Invalid, "--to needs a rule for backups, such as --backups daily=30")
 	}
+	if err == nil && v.isBucket() {
+		err = x.checkBucketRules(request, snapshots, t)
+	}
 	if err == nil && snapshots.QuarterHourly > 0 && v.Snapshots.QuarterHourly == 0 && x.RequireFormat != nil {
-		err = x.RequireFormat(ctx, NewestFormat)
+		err = x.RequireFormat(ctx, StandbyFormat)
 	}
 	if err == nil {
 		v.setRules(snapshots, backups, t.Name, x.Now())
@@ -144,7 +172,7 @@ func (x scheduler) applyRequest(ctx context.Context, v *volumeState, request bac
 	return err
 }
 
-// applyOptions returns the volume's commands, if this machine has them.
+// applyOptions returns the volume's commands, if this machine has them. r is nil for a bucket.
 func (x scheduler) applyOptions(
 	ctx context.Context, v *volumeState, r *volumeapi.Record, request backupapi.ProtectRequest,
 ) (commands commandPair, err error) {
@@ -154,10 +182,10 @@ func (x scheduler) applyOptions(
 	if err := o.Check(v.Backups); err != nil {
 		return commands, err
 	}
-	if r.Block && len(o.Exclude) > 0 {
+	if r != nil && r.Block && len(o.Exclude) > 0 {
 		return commands, fault.New(fault.Invalid, "volume %s is a raw block volume, so it has no paths to exclude", v.Name)
 	}
-	if request.Exclude != nil {
+	if request.Exclude != nil && r != nil {
 		if err := x.refuseMountPaths(ctx, r, o.Exclude); err != nil {
 			return commands, err
 		}

@@ -106,6 +106,9 @@ func (x saver) shouldRun(ctx context.Context, t target, v volumeState, orphaned 
 	if v.Commands.Machine != "" {
 		return v.Commands.Machine == x.Machine
 	}
+	if v.isBucket() {
+		return x.Gateway().IsOn()
+	}
 	h := v.History[t.Name]
 	isOverdue := retention.Elapsed(h.lastRun(), x.Now(), headStart) && v.on(t.Name).IsDue(x.Now().Add(-headStart))
 	if t.Machine != "" || orphaned || h.Last.IsZero() || isOverdue {

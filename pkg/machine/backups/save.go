@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/bucket"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -62,7 +63,7 @@ func (x saver) conclude(ctx context.Context, t target, one *turn) error {
 		})
 	})
 	if err != nil {
-		err = fmt.Errorf("back up volume %s: %w", v.Name, err)
+		err = fmt.Errorf("back up %s: %w", v.subject(), err)
 	} else {
 		x.Log.Info("backed up a volume", logging.KeyName, v.Name, "target", t.Name, "backup", result.ShortID(), "added", result.Added)
 	}
@@ -107,21 +108,24 @@ type snapshotUse struct {
 // store sends a volume to a batch. No other turn may have the worker's number meanwhile.
 func (r round) store(ctx context.Context, batch *backup.Batch, one *turn, worker int) error {
 	x, t, v, taken := r.saver, r.target, one.volume, &one.taken
-	volume, err := x.findVolume(ctx, v.Name, v.Type)
+	found, err := x.findProtectable(ctx, v.Name, v.Type)
 	if err != nil {
 		return err
 	}
-	if v.ID != lineageOf(volume) {
-		return fault.New(fault.NotFound, "the volume was deleted")
-	}
-	scratch := t.scratchOf(worker)
-	if err := x.temporaries.removeScratchVolume(ctx, scratch); err != nil {
-		return err
+	if v.ID != found.lineage {
+		return fault.New(fault.NotFound, "it was deleted")
 	}
 	targets, _ := x.targets(ctx) // without them, the backup only lacks the ID of the rule's repository
 	request := backup.Request{
-		Backup: backup.Backup{Scheduled: r.isScheduled, Volume: x.describeVolume(volume, v, targets)},
+		Backup: backup.Backup{Scheduled: r.isScheduled, Volume: x.describeVolume(found, v, targets)},
 		Policy: func() backup.Policy { return x.currentPolicy(ctx, t, v) },
+	}
+	if v.isBucket() {
+		return x.storeBucket(ctx, batch, one, found.bucket, request)
+	}
+	volume, scratch := found.volume, t.scratchOf(worker)
+	if err := x.temporaries.removeScratchVolume(ctx, scratch); err != nil {
+		return err
 	}
 	request.Backup.Volume.Share = x.shareOf(ctx, volume)
 	snapshot, name, err := x.snapshotToSave(ctx, t, v, volume, &request.Backup)
@@ -178,14 +182,17 @@ func (x saver) snapshotToSave(
 	return snapshot, name, err
 }
 
-func (m *machine) describeVolume(r *volumeapi.Record, v volumeState, targets []target) backup.Volume {
+func (m *machine) describeVolume(p protectable, v volumeState, targets []target) backup.Volume {
 	volume := backup.Volume{
-		Cluster: m.FSID, Lineage: v.ID, Name: r.Name, Type: v.Type, Bytes: r.Bytes, Raw: r.Block, Parameters: r.Parameters,
+		Cluster: m.FSID, Lineage: v.ID, Name: p.name, Type: v.Type, Bytes: p.bucket.Bytes, Parameters: bucket.Parameters(p.bucket.Quota),
 		Snapshots: v.Snapshots, Backups: v.Backups, Options: v.Options, Target: backup.RuleTarget{Name: v.Target},
 		Commands: v.Commands.Machine != "" || v.CommandsLost,
 	}
-	if m.PeerOf != nil {
-		volume.Mirror = m.PeerOf(r.Driver, r.Name)
+	if r := p.volume; r != nil {
+		volume.Bytes, volume.Raw, volume.Parameters = r.Bytes, r.Block, r.Parameters
+		if m.PeerOf != nil {
+			volume.Mirror = m.PeerOf(r.Driver, r.Name)
+		}
 	}
 	if i := slices.IndexFunc(targets, func(t target) bool { return t.Name == v.Target }); i >= 0 {
 		volume.Target.Repository = targets[i].Repository

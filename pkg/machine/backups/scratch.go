@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup"
+	"github.com/holdfast-storage/holdfast/pkg/backup/bucket"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -183,10 +184,13 @@ func (x temporaries) removeMountPoint(ctx context.Context, m mountPoint) error {
 	if err := x.csi.UnmountTemporary(ctx, m.dir); err != nil {
 		return err
 	}
+	bucket.Unmount(m.dir)
 	if err := os.Remove(m.path()); err != nil && !errors.Is(err, fs.ErrNotExist) { // never recursively: it may be a volume
 		return err
 	}
-	_ = os.Remove(filepath.Join(m.dir, backup.IndexFile)) // only a killed backup leaves it
+	for _, name := range []string{backup.IndexFile, bucket.ListFile, bucket.SettingsFile} { // only a killed backup leaves them
+		_ = os.Remove(filepath.Join(m.dir, name))
+	}
 	return os.Remove(m.dir)
 }
 

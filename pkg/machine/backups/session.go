@@ -15,6 +15,8 @@ type access struct {
 	csi      *csiclient.Client
 	progress func(string)
 	changed  atomic.Bool
+	// newUsers are the S3 users that this call has restored.
+	newUsers []string
 	// refresh reads the state for the status.
 	refresh func(context.Context) (view, error)
 }

@@ -58,7 +58,7 @@ func (x temporaries) browseSnapshot(ctx context.Context, id string, work func(co
 		return err
 	}
 	defer b.users.Add(-1)
-	err = work(ctx, Content{browse.Mounted{Dir: b.at.dir, Runner: x.Runner}, snapshot.Volume, snapshot.Created})
+	err = work(ctx, Content{Tree: browse.Mounted{Dir: b.at.dir, Runner: x.Runner}, Volume: snapshot.Volume, Time: snapshot.Created})
 	if errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.EIO) {
 		return fmt.Errorf("%w; the snapshot is mounted again after it has not been used for two minutes", err)
 	}

@@ -21,13 +21,16 @@ func (x scheduler) tendVolumes(ctx context.Context, all view) error {
 	errs := []error{x.temporaries.removeStaleMounts(ctx), x.hooks.cleanUpCommands(ctx)}
 	for _, v := range all.volumes {
 		if err := errors.Join(x.tendVolume(ctx, all, v), x.hooks.noteLostCommands(ctx, v)); err != nil && ctx.Err() == nil {
-			errs = append(errs, fmt.Errorf("volume %s: %w", v.Name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", v.subject(), err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 func (x scheduler) tendVolume(ctx context.Context, all view, v volumeState) error {
+	if v.isBucket() {
+		return x.tendBucket(ctx, v)
+	}
 	if v.Restoring != nil {
 		return x.hold(ctx, v.key(), nil, func(ctx context.Context) error { return x.temporaries.undoRestore(ctx, v.Type, v.Name) })
 	}
@@ -50,7 +53,7 @@ func (x scheduler) forgetVolume(ctx context.Context, v volumeState) error {
 	if err := x.temporaries.releaseKept(ctx, view{}, v, nil); err != nil {
 		return err
 	}
-	x.Log.Info("a volume was deleted, so its schedule was removed", logging.KeyName, v.Name)
+	x.Log.Info("a volume or bucket was deleted, so its schedule was removed", logging.KeyName, v.Name, "type", v.Type)
 	return x.updateVolume(ctx, v.Type, v.Name, func(now *volumeState) error {
 		if now.ID == v.ID && now.Restoring == nil && !now.keepsSnapshots() {
 			return errRemove

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/backup/schedule"
@@ -57,6 +58,9 @@ func (v view) rowsOf(s volumeState, now time.Time) (list []statusapi.Protected) 
 			Volume: s.Name, Type: s.Type, Snapshots: none, Backups: none, Target: name, LastBackup: h.Last, Error: h.Error, LastTest: h.Tested,
 			TestError: cmp.Or(state.TestError, state.OpenError), Emptied: h.Emptied, Wiped: h.Wiped, Warning: h.Warning,
 			AppendOnly: state.AppendOnly, ReadAll: h.ReadAll, KeptSnapshot: h.Kept.Name, Lineage: s.ID,
+		}
+		if s.isBucket() {
+			row.Bucket = s.Name
 		}
 		if h.Last.IsZero() {
 			row.EarlierBackup = h.Earlier
@@ -129,7 +133,7 @@ func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 	}
 	rows = v.rows(s.Now())
 	for _, r := range rows {
-		volume, place := "volume "+r.Volume, "target "+r.Target
+		volume, place := backup.Subject(r.Type, r.Volume), "target "+r.Target
 		if r.CommandsLost {
 			note(codes.BackupCommandsLost, volume, "the backups of volume %s have lost the commands that ran before and after them", r.Volume)
 		}
@@ -145,13 +149,13 @@ func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 		if r.Error != "" && r.Target == "" {
 			note(codes.BackupFailed, volume, "volume %s gets no backups, because %s", r.Volume, r.Error)
 		} else if r.Error != "" {
-			note(codes.BackupFailed, volume+" to "+place, "the backup of volume %s to %s has failed: %s", r.Volume, r.Target, r.Error)
+			note(codes.BackupFailed, volume+" to "+place, "the backup of %s to %s has failed: %s", volume, r.Target, r.Error)
 		}
 		if r.Wiped {
-			note(codes.BackupEmpty, volume, "the last backup found volume %s empty, although it had files before", r.Volume)
+			note(codes.BackupEmpty, volume, "the last backup found %s empty, although it had files before", volume)
 		}
 		if r.Late {
-			note(codes.BackupLate, volume+" to "+place, "the backup of volume %s to %s is overdue%s", r.Volume, r.Target,
+			note(codes.BackupLate, volume+" to "+place, "the backup of %s to %s is overdue%s", volume, r.Target,
 				map[bool]string{true: ": connect and mount its disk"}[r.Removable])
 		}
 		if slices.ContainsFunc(v.targets, func(t target) bool { return t.Name == r.Target && t.Local }) {
@@ -170,7 +174,7 @@ func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 	}
 	for _, state := range v.volumes {
 		if state.Restoring != nil && state.Restoring.Error != "" {
-			note(codes.BackupFailed, "the restore of volume "+state.Name, "%s", state.Restoring.Error)
+			note(codes.BackupFailed, "the restore of "+state.subject(), "%s", state.Restoring.Error)
 		}
 	}
 	for _, c := range problems.Checks() {

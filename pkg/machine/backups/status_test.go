@@ -110,10 +110,11 @@ func TestUnopenedTargetRetry(t *testing.T) {
 func TestNewVolumeInheritsNothing(t *testing.T) {
 	v := daily(history{Last: noon}).volumes[0]
 	v.ID = lineageOf(&volumeapi.Record{ID: "first", Created: noon})
-	if err := v.claim(&volumeapi.Record{ID: "rolled back", Created: noon}); err != nil || v.Backups.IsZero() {
+	if err := v.claim(protectableOf(&volumeapi.Record{ID: "rolled back", Created: noon})); err != nil || v.Backups.IsZero() {
 		t.Errorf("a rollback has ended the rule: %v", err)
 	}
-	if err := v.claim(&volumeapi.Record{ID: "another", Created: noon.Add(time.Millisecond)}); err != nil || !v.Backups.IsZero() ||
+	if err := v.claim(protectableOf(&volumeapi.Record{ID: "another", Created: noon.Add(time.Millisecond)})); err != nil ||
+		!v.Backups.IsZero() ||
 		len(v.History) > 0 {
 		t.Errorf("the new volume has %+v: %v", v, err)
 	}

@@ -27,14 +27,16 @@ const (
 	// optionsFormat is the version of the state of a volume that has options or commands. Older programs refuse it. They would otherwise back
 	// the volume up without these, and then drop them.
 	optionsFormat = 2
-	// NewestFormat is that of a volume with quarter-hourly snapshots. The programs that read it also know standby copies.
-	NewestFormat = 3
+	// StandbyFormat is that of a volume with quarter-hourly snapshots. The programs that read it also know standby copies.
+	StandbyFormat = 3
+	// NewestFormat is that of a bucket. Older programs would take it for a deleted volume, and remove its rules.
+	NewestFormat = 4
 
 	leaseTTL     = 30 * time.Second
 	storeTimeout = 45 * time.Second // longer than the lease of a dead machine
 )
 
-// volumeState is the stored state of one volume.
+// volumeState is the stored state of one volume or bucket.
 type volumeState struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
@@ -60,6 +62,8 @@ type volumeState struct {
 	SnapshotError string              `json:"snapshot_error,omitempty"`
 	History       map[string]history  `json:"history,omitempty"` // by target
 	Restoring     *restoring          `json:"restoring,omitempty"`
+	// Origin is the lineage of the backup from which a bucket was restored.
+	Origin string `json:"origin,omitempty"`
 }
 
 type scheduledSnapshot struct {
@@ -96,15 +100,22 @@ func (h history) lastRun() time.Time { return cmp.Or(h.Ran, h.Last) }
 
 // restoring marks a volume that is incomplete.
 type restoring struct {
-	Token string `json:"token"` // also in the volume's context
+	Token string `json:"token"` // also in the volume's context; for a bucket, the backup's ID
 	Node  string `json:"node"`
-	Error string `json:"error,omitempty"` // why the volume of a failed restore cannot be removed
+	Error string `json:"error,omitempty"` // why the volume of a failed restore cannot be removed, or that a bucket is incomplete
+	// These are set for a bucket. Source is its name in the backup.
+	Owner  string `json:"owner,omitempty"`
+	Source string `json:"source,omitempty"`
+	Path   string `json:"path,omitempty"`
 }
 
 func volumeKey(volumeType, name string) string { return "volume/" + volumeType + "/" + name }
 
 func (v volumeState) key() string            { return volumeKey(v.Type, v.Name) }
 func (v volumeState) driver() storage.Driver { return backup.DriverOf(v.Type) }
+
+func (v volumeState) isBucket() bool  { return v.Type == backup.TypeBucket }
+func (v volumeState) subject() string { return backup.Subject(v.Type, v.Name) }
 
 func (v volumeState) local(now time.Time) time.Time { return now.In(time.FixedZone("", v.Offset)) }
 
@@ -160,8 +171,10 @@ type index struct {
 
 func encode[T any](value T) ([]byte, error) {
 	d := ceph.Document[T]{Format: format, Value: value}
-	if v, ok := any(value).(volumeState); ok && v.Snapshots.QuarterHourly > 0 {
+	if v, ok := any(value).(volumeState); ok && v.isBucket() {
 		d.Format = NewestFormat
+	} else if ok && v.Snapshots.QuarterHourly > 0 {
+		d.Format = StandbyFormat
 	} else if ok && v.hasOptions() {
 		d.Format = optionsFormat
 	}
@@ -290,6 +303,10 @@ func (x *access) updateVolume(ctx context.Context, volumeType, name string, chan
 			return cmp.Or(list(false), err)
 		case err != nil || slices.Contains(known.Volumes, key):
 			return err
+		case v.isBucket():
+			if err := x.requireBucketFormat(ctx); err != nil {
+				return err
+			}
 		}
 		return list(true)
 	})

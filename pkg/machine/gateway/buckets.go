@@ -16,6 +16,7 @@ import (
 type bucketWatch struct {
 	mu        sync.Mutex
 	last      statusapi.S3
+	list      []s3.Bucket // of the last count that succeeded
 	counted   time.Time
 	swept     time.Time     // when the garbage was last counted
 	pause     time.Duration // the minimum pause before the garbage is counted again
@@ -50,7 +51,7 @@ func (g *Gateway) refresh(ctx context.Context) {
 	b.mu.Lock()
 	last, due, sweep := b.last, time.Since(b.counted) > countInterval, time.Since(b.swept) > b.pause
 	sweep = sweep && (b.requested || time.Since(b.swept) > idleSweepInterval)
-	listed, writes, swept := b.listed, b.writes, b.swept
+	list, listed, writes, swept := b.list, b.listed, b.writes, b.swept
 	b.mu.Unlock()
 	if g.enabled() == nil || !due {
 		return
@@ -61,7 +62,7 @@ func (g *Gateway) refresh(ctx context.Context) {
 	now := statusapi.S3{Buckets: -1, Garbage: last.Garbage}
 	var err error
 	if unknown != nil || current != writes || last.Error != "" || time.Since(listed) > idleListInterval {
-		listed, err = time.Now(), countBuckets(ctx, g.dir(), &now)
+		listed, err = time.Now(), countBuckets(ctx, g.dir(), &now, &list)
 	} else if err = withStore(ctx, g.dir(), ping); err == nil {
 		now, sweep = last, sweep && (last.Garbage != 0 || swept.Before(listed)) // only a write adds garbage
 	}
@@ -80,7 +81,7 @@ func (g *Gateway) refresh(ctx context.Context) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.last, b.counted, b.listed, b.writes = now, time.Now(), listed, current
+	b.last, b.list, b.counted, b.listed, b.writes = now, list, time.Now(), listed, current
 	if took > 0 {
 		b.swept, b.pause, b.requested = b.counted, wait.RecountPause(now.Garbage, took), false
 	}
@@ -93,12 +94,12 @@ func (b *bucketWatch) invalidate() {
 	b.counted, b.swept, b.listed = time.Time{}, time.Time{}, time.Time{}
 }
 
-func countBuckets(ctx context.Context, dir string, into *statusapi.S3) error {
+func countBuckets(ctx context.Context, dir string, into *statusapi.S3, all *[]s3.Bucket) error {
 	list, err := ListBuckets(ctx, dir)
 	if err != nil {
 		return err
 	}
-	into.Buckets = len(list)
+	into.Buckets, *all = len(list), list
 	for _, b := range list {
 		into.Bytes += int64(b.Bytes)
 		into.Objects += b.Objects

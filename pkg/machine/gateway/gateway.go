@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
@@ -67,6 +68,8 @@ type Gateway struct {
 	cluster Cluster
 	process child.Optional
 	buckets bucketWatch
+
+	allowsBackups atomic.Bool
 
 	mu sync.Mutex // serialises the changes
 }

@@ -34,7 +34,8 @@ func All() []Setting {
 			"share add", "share remove", "share address", "share grant", "share revoke", "share prepare", "share group add", "share group remove",
 		}},
 		{OnOSDs, "buckets, and S3 users with their keys", "", []string{
-			"bucket create", "bucket delete", "bucket set", "bucket user create", "bucket user delete", "bucket user rotate", "up --s3",
+			"bucket create", "bucket delete", "bucket set", "bucket protect", "bucket user create", "bucket user delete", "bucket user rotate",
+			"up --s3",
 		}},
 		{OnOSDs, "pools and OSDs", "", []string{
 			"pool create", "pool raise", "pool set", "osd prepare", "osd adopt", "osd grow", "osd remove", "osd replace", "osd move-to-disks",

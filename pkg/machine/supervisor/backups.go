@@ -41,6 +41,7 @@ func (s *Supervisor) newProtection() *backups.Service {
 		DataDir: s.in.Dir, FSID: s.in.State.FSID, Machine: s.in.State.NodeName, Connect: s.access.Connect, IsOwnS3: s.isOwnS3,
 		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
 		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
+		Gateway:       func() backups.Gateway { return s.s3 },
 		PeerOf:        s.peerOf,
 		HasMachine:    s.in.HasMachine,
 		Ready:         func() bool { return s.in.State.CSI && s.life.IsUp() },

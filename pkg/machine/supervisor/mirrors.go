@@ -31,7 +31,7 @@ func (s *Supervisor) newMirroring() *mirror.Service {
 	return mirror.New(mirror.OnMachine(s.in.Dir, mirror.Config{
 		FSID: s.in.State.FSID, Machine: s.in.State.NodeName, Connect: s.access.Connect,
 		Ready:          func() bool { return s.in.State.CSI && s.life.IsUp() },
-		RequireSupport: func(ctx context.Context) error { return requireFormat(ctx, backups.NewestFormat) },
+		RequireSupport: func(ctx context.Context) error { return requireFormat(ctx, backups.StandbyFormat) },
 		Schedule: func(driver storage.Driver, volume string) (rule retention.Rule) {
 			rows, _ := s.protection.Status()
 			for _, row := range rows {

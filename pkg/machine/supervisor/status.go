@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
@@ -81,7 +82,9 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	st.MirrorPeers = s.mirrors.Peers()
 	f.Shares, f.Network = s.shareChecks(f), append(f.Network, plainNetworkChecks(s.in)...)
 	s.fill(st, seen)
-	st.S3 = s.s3.Status()
+	if st.S3 = s.s3.Status(); st.S3 != nil {
+		st.S3.WithoutBackup = backups.BucketsWithoutBackup(s.s3.Buckets(), st.Protected)
+	}
 	report := f.Report()
 	st.Health, st.Checks, st.Verdict = report.Health, report.Checks, report.Verdict
 	return st

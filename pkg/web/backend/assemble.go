@@ -95,7 +95,7 @@ func withoutReplaced(rows []statusapi.Protected, volumes []model.Volume) []statu
 	}
 	return slices.DeleteFunc(slices.Clone(rows), func(p statusapi.Protected) bool {
 		present := lineages[key{p.Volume, p.Type == "cephfs"}]
-		return p.Lineage != "" && present != "" && present != p.Volume+"."+p.Lineage
+		return p.Lineage != "" && p.Bucket == "" && present != "" && present != p.Volume+"."+p.Lineage
 	})
 }
 

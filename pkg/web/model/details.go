@@ -144,6 +144,8 @@ type Files struct {
 	Of      File      `json:"of"`
 	Entries []File    `json:"entries"`
 	More    int       `json:"more,omitempty"`
+
+	IsBucket bool `json:"bucket,omitempty"`
 }
 
 // File is an entry of a snapshot or backup.

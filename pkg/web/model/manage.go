@@ -26,7 +26,7 @@ const (
 	AddBackupTarget    Verb = "add-backup-target"    // Name, Server
 	RemoveBackupTarget Verb = "remove-backup-target" // From.Target, Confirmation
 	SetSchedule        Verb = "set-schedule"         // Volume, Schedule, From.Target, Seen
-	BackUp             Verb = "back-up"              // Volume, From.Target
+	BackUp             Verb = "back-up"              // Volume, or Name for a bucket; From.Target
 	TestBackups        Verb = "test-backups"         // From.Target
 	DeleteBackup       Verb = "delete-backup"        // From, Confirmation
 

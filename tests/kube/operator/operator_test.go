@@ -45,6 +45,7 @@ func dailyUse() []chapter {
 	return []chapter{
 		{"a tainted node, a read-only node and a node with a long name run their daemons", testUnlikeNodes},
 		{"a pod writes into a bucket that it claims", testBuckets},
+		{"the bucket is backed up, and restored into a new claim", testBucketBackup},
 		{"Prometheus reads coordinators, agents and CSI services", testMetrics},
 		{"kubectl holdfast shows the status, runs ceph and writes an archive without secrets", testPlugin},
 		{"the web page logs in by a link, and shows disks, verdict and claims after the operator was replaced", testWebPage},

@@ -20,7 +20,7 @@ import (
 )
 
 // missing skips the test because a prerequisite is missing. In CI it fails the test instead.
-func missing(t *testing.T, why string) {
+func missing(t testing.TB, why string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
 		t.Fatal(why)
@@ -46,6 +46,11 @@ type user struct {
 
 func newBed(t *testing.T, flags ...string) *bed {
 	t.Helper()
+	return startBed(t, append([]string{"up", "--no-csi", "--osd-size", "8GiB"}, flags...))
+}
+
+func startBed(t testing.TB, up []string) *bed {
+	t.Helper()
 	if os.Geteuid() != 0 {
 		missing(t, "needs root")
 	}
@@ -69,7 +74,7 @@ func newBed(t *testing.T, flags ...string) *bed {
 			t.Errorf("%v\n%s", err, out)
 		}
 	})
-	b.must(t, append([]string{"up", "--no-csi", "--osd-size", "8GiB"}, flags...)...)
+	b.must(t, up...)
 	return b
 }
 
@@ -81,7 +86,7 @@ func (b *bed) run(args ...string) (string, error) {
 	return string(out), err
 }
 
-func (b *bed) must(t *testing.T, args ...string) string {
+func (b *bed) must(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := b.run(args...)
 	if err != nil {
@@ -101,7 +106,7 @@ func (b *bed) refused(t *testing.T, want string, args ...string) string {
 	return out
 }
 
-func (b *bed) newUser(t *testing.T, name string, args ...string) (u user) {
+func (b *bed) newUser(t testing.TB, name string, args ...string) (u user) {
 	t.Helper()
 	out := b.must(t, append([]string{"bucket", "user", "create", name, "-o", "json"}, args...)...)
 	if err := json.Unmarshal([]byte(out), &u); err != nil || u.SecretKey == "" {
@@ -144,7 +149,7 @@ func (u user) client() *s3.Client {
 }
 
 // environment returns variables that give a program the user's credentials and nothing else from this machine.
-func (u user) environment(t *testing.T) []string {
+func (u user) environment(t testing.TB) []string {
 	t.Helper()
 	return []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "AWS_ACCESS_KEY_ID=" + u.AccessKey,
@@ -175,7 +180,7 @@ func within(t *testing.T, patience time.Duration, what string, done func() (bool
 	}
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

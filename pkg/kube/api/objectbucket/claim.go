@@ -1,6 +1,8 @@
 package objectbucket
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -113,4 +115,28 @@ func (c *ObjectBucketClaim) Conditions() *[]metav1.Condition { return &c.Status.
 // SetObservedGeneration sets status.observedGeneration.
 func (c *ObjectBucketClaim) SetObservedGeneration(generation int64) {
 	c.Status.ObservedGeneration = generation
+}
+
+// Restoring is the annotation of a claim that a VolumeRestore has not filled yet. Its value is the backup's ID. An admission policy in
+// deploy/operator.yaml relies on it.
+const Restoring = "holdfast.io/restoring"
+
+// RestoredBy is the annotation that names the VolumeRestore that has created a claim.
+const RestoredBy = "holdfast.io/restored-by"
+
+// RestoringSuffix ends the name of the Secret and the ConfigMap of such a claim, so that no application can use an incomplete bucket.
+const RestoringSuffix = "-holdfast-restoring"
+
+// HasAccess reports whether the Secret and the ConfigMap of AccessName have been written.
+func (c *ObjectBucketClaim) HasAccess() bool {
+	return c.Status.Phase == Bound && c.Status.Written != "" &&
+		strings.HasSuffix(c.Status.Written, RestoringSuffix) == (c.Annotations[Restoring] != "")
+}
+
+// AccessName returns the name of the claim's Secret and ConfigMap.
+func (c *ObjectBucketClaim) AccessName() string {
+	if c.Annotations[Restoring] != "" {
+		return c.Name + RestoringSuffix
+	}
+	return c.Name
 }

@@ -66,11 +66,19 @@ type VolumeProtectionList struct {
 // VolumeProtectionSpec selects claims, and specifies their snapshots and backups.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.snapshots) || has(self.repository) || has(self.mirror)",message="spec: want snapshots, or a repository for backups, or a mirror"
+// +kubebuilder:validation:XValidation:rule="has(self.selector) || has(self.bucketSelector)",message="spec.selector: is required, unless there is a bucketSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.bucketSelector) || has(self.repository)",message="spec.repository: is required for spec.bucketSelector"
 // +kubebuilder:validation:XValidation:rule="!has(self.backups) || has(self.repository)",message="spec.repository: is required for spec.backups"
 // +kubebuilder:validation:XValidation:rule="!has(self.backupOptions) || !has(self.backupOptions.at) || self.?backups.?hourly.orValue(0) == 0",message="spec.backupOptions.at: a rule with hourly backups has no time of day"
 type VolumeProtectionSpec struct {
 	// Selector selects claims in this namespace by their labels. {} selects all of them.
-	Selector metav1.LabelSelector `json:"selector"`
+	//
+	// +optional
+	Selector *metav1.LabelSelector `json:"selector,omitempty"`
+	// BucketSelector selects ObjectBucketClaims in the same way. They get backups, but neither snapshots nor a mirror.
+	//
+	// +optional
+	BucketSelector *metav1.LabelSelector `json:"bucketSelector,omitempty"`
 	// Snapshots is the rule for VolumeSnapshots.
 	//
 	// +optional
@@ -178,12 +186,17 @@ type VolumeProtectionStatus struct {
 
 // ProtectedClaim is the state of one claim's snapshots and backups.
 type ProtectedClaim struct {
+	// Name starts with obc/ for an ObjectBucketClaim.
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Type is rbd or cephfs. It is empty for a volume of another driver.
+	// Type is rbd, cephfs or bucket. It is empty for a volume of another driver.
 	//
 	// +optional
 	Type string `json:"type,omitempty"`
+	// Bucket is the bucket of an ObjectBucketClaim.
+	//
+	// +optional
+	Bucket string `json:"bucket,omitempty"`
 	// Snapshots is the number of scheduled snapshots that are ready.
 	//
 	// +optional

@@ -11,7 +11,7 @@ const (
 	ReasonRestoring       = "Restoring"
 	ReasonClaimExists     = "ClaimExists"     // the restore waits until the claim's name is free
 	ReasonRestored        = "Restored"        // Ready is true
-	ReasonRestoredChanged = "RestoredChanged" // Ready is true, but the Job's user could not restore some owners; the message names them
+	ReasonRestoredChanged = "RestoredChanged" // Ready is true, but some owners or a bucket's rules were not restored; see the message
 	ReasonRestoreFailed   = "RestoreFailed"   // final; create another VolumeRestore to try again
 )
 
@@ -72,10 +72,10 @@ type BackupSelector struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Volume string `json:"volume,omitempty"`
-	// Type is needed only if an RBD volume and a CephFS volume have the same name.
+	// Type is needed only if volumes or buckets of several types have the same name.
 	//
 	// +optional
-	// +kubebuilder:validation:Enum=rbd;cephfs
+	// +kubebuilder:validation:Enum=rbd;cephfs;bucket
 	Type string `json:"type,omitempty"`
 	// At is the latest time, such as 2027-01-05T12:00:00Z.
 	//
@@ -88,7 +88,8 @@ type BackupSelector struct {
 	ID string `json:"id,omitempty"`
 }
 
-// RestoredClaim describes the new claim. Its volumeMode is that of the backup.
+// RestoredClaim describes the new claim. Its volumeMode is that of the backup. The backup of a bucket becomes an
+// ObjectBucketClaim, and needs a class for buckets.
 type RestoredClaim struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
@@ -120,6 +121,10 @@ type RestoredClaim struct {
 	//
 	// +optional
 	AllowUnencrypted bool `json:"allowUnencrypted,omitempty"`
+	// BucketRules also restores a bucket's public policy and lifecycle rules, which can publish or delete objects.
+	//
+	// +optional
+	BucketRules bool `json:"bucketRules,omitempty"`
 }
 
 // VolumeRestoreStatus is the progress of a restore.
@@ -143,7 +148,7 @@ type VolumeRestoreStatus struct {
 	//
 	// +optional
 	Interruptions int `json:"interruptions,omitempty"`
-	// VolumeName is the PersistentVolume, once it has all of the data.
+	// VolumeName is the PersistentVolume, or obc/NAME for a bucket, once it has all of the data.
 	//
 	// +optional
 	VolumeName string `json:"volumeName,omitempty"`
@@ -171,10 +176,24 @@ type FoundBackup struct {
 	Block bool `json:"block,omitempty"`
 	// +optional
 	Encrypted bool `json:"encrypted,omitempty"`
+	// +optional
+	Bucket *OriginalBucket `json:"bucket,omitempty"`
 	// Claim describes the claim that was backed up. It is missing for a machine's volume, and in the backups of older versions.
 	//
 	// +optional
 	Claim *OriginalClaim `json:"claim,omitempty"`
+}
+
+// OriginalBucket describes a bucket that was backed up.
+type OriginalBucket struct {
+	// Name is the spec.bucketName of its claim.
+	//
+	// +optional
+	Name string `json:"name,omitempty"`
+	// +optional
+	MaxSize int64 `json:"maxSize,omitempty"`
+	// +optional
+	MaxObjects int64 `json:"maxObjects,omitempty"`
 }
 
 // OriginalClaim has the fields of a claim that its manifest cannot change after a restore.

@@ -86,23 +86,26 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 		return nil, r.startJob(ctx, request, nil)
 	}
 	status := p.statusOf(r.Claims[0])
-	snapshot, err := p.awaitSnapshot(ctx, r, status)
-	if snapshot == nil {
-		return nil, err
-	}
 	request.KeepAll = p.object.Status.Repository.Damaged // the older backups may be the only intact ones
 	if !RuleOf(p.object.Spec.Backups).IsZero() {
 		request.Keep = RuleOf(&p.object.Status.Retention.Backups)
 	}
-	if claim := p.claims[status.Name]; claim != nil && status.LastBackupID == "" {
-		request.MayBePlaceholder = claim.Annotations[annotationRestore] == "" && claim.Annotations[backupjob.AnnotationNewData] != "yes" &&
-			p.object.Annotations[backupjob.AnnotationNewData] != "yes"
+	if claim := p.claims[status.Name]; claim != nil {
+		request.MayBePlaceholder = p.mayBePlaceholder(status, claim.Annotations)
 	}
 	request.Backup = backup.Backup{Time: r.Started.UTC(), Scheduled: r.Scheduled, Volume: backup.Volume{
 		Cluster: backupjob.Writer(p.object.Namespace, string(namespace.UID), p.object.Name), Name: status.Name, Type: status.Type,
 		Lineage: string(status.UID), Snapshots: RuleOf(p.object.Spec.Snapshots), Backups: RuleOf(p.object.Spec.Backups),
 		Options: optionsOf(p.object.Spec),
 	}}
+	if isBucket(*status) {
+		p.describeBucket(status, &request)
+		return nil, r.startJob(ctx, request, nil)
+	}
+	snapshot, err := p.awaitSnapshot(ctx, r, status)
+	if snapshot == nil {
+		return nil, err
+	}
 	claim, err := p.claimSnapshot(ctx, r, snapshot, &request.Backup.Volume)
 	if err != nil {
 		return nil, err
@@ -111,6 +114,12 @@ func (p *protection) step(ctx context.Context, r run) (*backupjob.Report, error)
 		return nil, err
 	}
 	return nil, r.startJob(ctx, request, claim)
+}
+
+// mayBePlaceholder takes a claim's annotations; see backupjob.Request.
+func (p *protection) mayBePlaceholder(status *v1alpha1.ProtectedClaim, annotations map[string]string) bool {
+	return status.LastBackupID == "" && annotations[annotationRestore] == "" && annotations[backupjob.AnnotationNewData] != "yes" &&
+		p.object.Annotations[backupjob.AnnotationNewData] != "yes"
 }
 
 // awaitSnapshot creates the run's snapshot, and returns it once it is ready.

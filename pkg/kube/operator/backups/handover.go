@@ -9,11 +9,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 )
 
 // annotationRestore names the VolumeRestore that created a claim. An admission policy in deploy/operator.yaml relies on it.
-const annotationRestore = "holdfast.io/restored-by"
+const annotationRestore = objectbucket.RestoredBy
 
 // handOver creates the new claim and binds the restored volume to it. The temporary claim is deleted only afterwards, so the volume is
 // never released. Errors do not fail the restore, because its data is complete.

@@ -46,8 +46,8 @@ func (r run) buildJob(request backupjob.Request, volume *corev1.PersistentVolume
 			TerminationMessagePath: backupjob.ReportFile,
 		}},
 	}
-	r.addVolumes(&pod, volume)
-	r.setSecurity(&pod)
+	r.addVolumes(&pod, volume, request.BucketAccess)
+	r.setSecurity(&pod, request.BucketAccess != "")
 	return &batchv1.Job{ObjectMeta: r.objectMeta(), Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(0)), PodReplacementPolicy: new(batchv1.Failed),
 		ActiveDeadlineSeconds: new(int64(timeoutHours(r.spec)) * int64(time.Hour/time.Second)),
@@ -55,7 +55,7 @@ func (r run) buildJob(request backupjob.Request, volume *corev1.PersistentVolume
 	}}, nil
 }
 
-func (r run) addVolumes(pod *corev1.PodSpec, volume *corev1.PersistentVolumeClaim) {
+func (r run) addVolumes(pod *corev1.PodSpec, volume *corev1.PersistentVolumeClaim, bucketAccess string) {
 	container := &pod.Containers[0]
 	mount := func(name, at string, readOnly bool, source corev1.VolumeSource) {
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: source})
@@ -74,6 +74,13 @@ func (r run) addVolumes(pod *corev1.PodSpec, volume *corev1.PersistentVolumeClai
 		mount("repository", backupjob.RepositoryDir, readOnly, claim(name, readOnly))
 	}
 	switch {
+	case bucketAccess != "":
+		mount("bucket-key", backupjob.BucketKeyDir, true, corev1.VolumeSource{
+			Secret: &corev1.SecretVolumeSource{SecretName: bucketAccess, Optional: new(true)},
+		})
+		mount("bucket", backupjob.BucketDir, true, corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+			LocalObjectReference: corev1.LocalObjectReference{Name: bucketAccess}, Optional: new(true),
+		}})
 	case volume == nil:
 	case isBlock(volume):
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "volume", VolumeSource: claim(volume.Name, false)})
@@ -88,7 +95,7 @@ func (r run) addVolumes(pod *corev1.PodSpec, volume *corev1.PersistentVolumeClai
 
 // setSecurity satisfies the Pod Security level baseline as root, and restricted as another user. A backup never has an fsGroup, because
 // kubelet would change the files' groups and modes before they are read.
-func (r run) setSecurity(pod *corev1.PodSpec) {
+func (r run) setSecurity(pod *corev1.PodSpec, isBucket bool) {
 	pod.SecurityContext = &corev1.PodSecurityContext{
 		RunAsUser: new(int64(0)), RunAsGroup: new(int64(0)),
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
@@ -103,7 +110,7 @@ func (r run) setSecurity(pod *corev1.PodSpec) {
 		if r.Action == backupjob.Restore { // the new volume is empty, and only root could write to it
 			s.FSGroup = &user.Group
 		}
-	case r.Action == backupjob.Restore:
+	case r.Action == backupjob.Restore && !isBucket:
 		capabilities.Add = []corev1.Capability{"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "MKNOD", "SETFCAP"}
 	default:
 		capabilities.Add = []corev1.Capability{"DAC_OVERRIDE"}

@@ -71,6 +71,9 @@ func isStandby(c v1alpha1.ProtectedClaim) bool {
 func (p *protection) reconcileMirrors(ctx context.Context) {
 	for i := 0; p.Mirrors != nil && i < len(p.object.Status.Claims); i++ {
 		status := &p.object.Status.Claims[i]
+		if isBucket(*status) {
+			continue
+		}
 		state, err := p.Mirrors.Protect(ctx, p.object, p.claims[status.Name])
 		if err != nil {
 			state = status.Mirror

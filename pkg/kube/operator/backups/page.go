@@ -36,7 +36,7 @@ func rowsOf(list []v1alpha1.VolumeProtection) (rows []statusapi.Protected) {
 		}
 		for _, claim := range p.Status.Claims {
 			rows = append(rows, statusapi.Protected{
-				Volume: p.Namespace + "/" + claim.Name, Type: claim.Type, Target: p.Name,
+				Volume: p.Namespace + "/" + claim.Name, Type: claim.Type, Bucket: claim.Bucket, Target: p.Name,
 				Snapshots: RuleOf(p.Spec.Snapshots).String(), Backups: RuleOf(p.Spec.Backups).String(),
 				LastSnapshot: timeOf(claim.LastSnapshot), LastBackup: timeOf(claim.LastBackup), LastTest: timeOf(claim.LastTest),
 				Late: claim.BackupLate, Emptied: claim.Wiped, Error: advice(claim.BackupFailure != nil || len(stalledProblem(&p)) > 0),

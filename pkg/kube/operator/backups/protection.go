@@ -9,12 +9,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/conditions"
 )
@@ -30,8 +32,10 @@ type protection struct {
 
 	object *v1alpha1.VolumeProtection
 	claims map[string]*corev1.PersistentVolumeClaim // the selected ones
-	events []event
-	busy   bool // a snapshot is in progress
+	// buckets are the selected ObjectBucketClaims, by their names in the status.
+	buckets map[string]*objectbucket.ObjectBucketClaim
+	events  []event
+	busy    bool // a snapshot is in progress
 }
 
 func (c *Controller) reconcileProtection(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
@@ -72,20 +76,23 @@ func (p *protection) reconcile(ctx context.Context) error {
 	}
 	p.reconcileMirrors(ctx)
 	snapshots, err := p.listSnapshots(ctx)
-	if conditions.IsMissing(err) && p.object.Spec.Snapshots == nil && p.object.Spec.Repository == nil {
+	var released error
+	switch {
+	case conditions.IsMissing(err) && p.object.Spec.Snapshots == nil && p.object.Spec.Repository == nil:
 		return nil
-	}
-	if conditions.IsMissing(err) {
+	case conditions.IsMissing(err) && p.object.Spec.Selector != nil:
 		return errNoSnapshots
-	} else if err != nil {
+	case conditions.IsMissing(err): // buckets need no snapshots
+	case err != nil:
 		return err
-	}
-	for i := range p.object.Status.Claims {
-		if !isStandby(p.object.Status.Claims[i]) {
-			p.reconcileSnapshots(ctx, &p.object.Status.Claims[i], snapshots[string(p.object.Status.Claims[i].UID)])
+	default:
+		for i, claim := range p.object.Status.Claims {
+			if !isStandby(claim) && !isBucket(claim) {
+				p.reconcileSnapshots(ctx, &p.object.Status.Claims[i], snapshots[string(claim.UID)])
+			}
 		}
+		released = p.releaseSnapshots(ctx)
 	}
-	released := p.releaseSnapshots(ctx)
 	if err := optionsOf(p.object.Spec).Check(RuleOf(p.object.Spec.Backups)); err != nil {
 		return fmt.Errorf("spec.backupOptions: %w", err)
 	}
@@ -94,14 +101,12 @@ func (p *protection) reconcile(ctx context.Context) error {
 
 // selectClaims updates the list of claims in the status. It skips claims that have no volume, temporary claims, and the repository.
 func (p *protection) selectClaims(ctx context.Context) error {
-	selector, err := metav1.LabelSelectorAsSelector(&p.object.Spec.Selector)
-	if err != nil {
-		return fault.New(fault.Invalid, "spec.selector: %w", err)
-	}
 	var list corev1.PersistentVolumeClaimList
-	if err := p.Client.List(ctx, &list, client.InNamespace(p.object.Namespace),
-		client.MatchingLabelsSelector{Selector: selector}); err != nil {
-		return fmt.Errorf("list the claims: %w", err)
+	if err := p.listSelected(ctx, "spec.selector", p.object.Spec.Selector, &list); err != nil {
+		return err
+	}
+	if err := p.selectBuckets(ctx); err != nil {
+		return err
 	}
 	p.claims = map[string]*corev1.PersistentVolumeClaim{}
 	for _, claim := range list.Items {
@@ -112,9 +117,9 @@ func (p *protection) selectClaims(ctx context.Context) error {
 			p.claims[claim.Name] = &claim
 		}
 	}
-	if len(p.claims) > maxClaims {
+	if len(p.claims)+len(p.buckets) > maxClaims {
 		return fault.New(fault.Invalid, "spec.selector matches %d claims, but the limit is %d: use several VolumeProtections",
-			len(p.claims), maxClaims)
+			len(p.claims)+len(p.buckets), maxClaims)
 	}
 	var statuses []v1alpha1.ProtectedClaim
 	for _, name := range slices.Sorted(maps.Keys(p.claims)) {
@@ -127,24 +132,46 @@ func (p *protection) selectClaims(ctx context.Context) error {
 		if err := p.Client.Get(ctx, client.ObjectKey{Name: claim.Spec.VolumeName}, &volume); err != nil {
 			return fmt.Errorf("read the volume of the claim %s: %w", name, err)
 		}
-		status := v1alpha1.ProtectedClaim{Name: name, UID: claim.UID}
-		request := p.object.Annotations[v1alpha1.BackupNow]
-		if slices.ContainsFunc(p.object.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.BackupRequest == request }) {
-			status.BackupRequest = request // it is older than this claim
-		}
+		status := p.newStatus(name, claim.UID)
 		if volume.Spec.CSI != nil {
 			status.Type = backup.TypeOf(storage.Driver(volume.Spec.CSI.Driver))
 		}
 		statuses = append(statuses, status)
 	}
+	statuses = append(statuses, p.bucketStatuses()...)
 	// A run's result must not be credited to a new claim of the same name.
 	if r := p.object.Status.Run; r != nil {
 		r.Claims = slices.DeleteFunc(r.Claims, func(name string) bool {
-			return p.claims[name] == nil || p.statusOf(name) == nil || p.statusOf(name).UID != p.claims[name].UID
+			known := p.statusOf(name)
+			return known == nil || !slices.ContainsFunc(statuses, func(c v1alpha1.ProtectedClaim) bool { return c.UID == known.UID })
 		})
 	}
 	p.object.Status.Claims = statuses
 	return nil
+}
+
+// listSelected lists nothing without a selector.
+func (p *protection) listSelected(ctx context.Context, field string, labels *metav1.LabelSelector, into client.ObjectList) error {
+	selector, err := metav1.LabelSelectorAsSelector(labels)
+	switch {
+	case labels == nil:
+		return nil
+	case err != nil:
+		return fault.New(fault.Invalid, "%s: %w", field, err)
+	}
+	if err := p.Client.List(ctx, into, client.InNamespace(p.object.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
+		return fmt.Errorf("list the claims of %s: %w", field, err)
+	}
+	return nil
+}
+
+func (p *protection) newStatus(name string, uid types.UID) v1alpha1.ProtectedClaim {
+	status := v1alpha1.ProtectedClaim{Name: name, UID: uid}
+	request := p.object.Annotations[v1alpha1.BackupNow]
+	if slices.ContainsFunc(p.object.Status.Claims, func(c v1alpha1.ProtectedClaim) bool { return c.BackupRequest == request }) {
+		status.BackupRequest = request // it is older than this claim
+	}
+	return status
 }
 
 func (p *protection) statusOf(claim string) *v1alpha1.ProtectedClaim {

@@ -101,6 +101,9 @@ func (p *protection) isOwnGateway(ctx context.Context, host string) (bool, error
 func (p *protection) sharesCluster(ctx context.Context, one, other string) (bool, error) {
 	var clusters [2]string
 	for i, name := range []string{one, other} {
+		if strings.HasPrefix(name, bucketPrefix) { // the first claim is Holdfast's, as is every selected bucket
+			return true, nil
+		}
 		var claim corev1.PersistentVolumeClaim
 		var volume corev1.PersistentVolume
 		err := p.Client.Get(ctx, client.ObjectKey{Namespace: p.object.Namespace, Name: name}, &claim)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -92,6 +93,8 @@ func (s *restore) reconcile(ctx context.Context) error {
 			spec: s.object.Spec.Job}
 		switch {
 		case r.Finished:
+		case s.object.Status.VolumeName != "" && s.object.Status.Backup.Bucket != nil:
+			return s.releaseBucket(ctx, r)
 		case s.object.Status.VolumeName != "":
 			return s.handOver(ctx, r)
 		default:
@@ -109,8 +112,8 @@ func (s *restore) reconcile(ctx context.Context) error {
 	if s.isOver() {
 		return nil
 	}
-	if claim, err := s.newClaim(ctx); err != nil || claim != nil {
-		if claim != nil {
+	if isTaken, err := s.isNameTaken(ctx); err != nil || isTaken {
+		if isTaken {
 			s.reportClaimExists()
 		}
 		return err
@@ -156,28 +159,47 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 	if err := checkMetadata(s.object.Spec.Claim); err != nil {
 		return nil, err
 	}
-	class, err := s.storageClass(ctx, s.object.Spec.Claim.StorageClassName)
+	isOfBuckets, err := s.restoresBucket(ctx)
 	if err != nil {
 		return nil, err
+	}
+	var class *storagev1.StorageClass
+	if !isOfBuckets {
+		if class, err = s.storageClass(ctx, s.object.Spec.Claim.StorageClassName); err != nil {
+			return nil, err
+		}
 	}
 	if r.Action == backupjob.Find {
 		wanted := s.object.Spec.Backup
 		selector := backup.Selector{Name: wanted.Volume, Type: wanted.Type, ID: wanted.ID, At: timeOf(wanted.At)}
+		if isOfBuckets {
+			selector.Type = cmp.Or(selector.Type, backup.TypeBucket)
+		}
 		if selector.ID == "" {
 			selector.Name = cmp.Or(selector.Name, s.object.Spec.Claim.Name)
 		}
 		return nil, r.startJob(ctx, backupjob.Request{Selector: selector, Namespace: s.object.Namespace, NamespaceUID: string(namespace.UID)},
 			nil)
 	}
+	if isOfBuckets != (s.object.Status.Backup.Bucket != nil) {
+		return nil, fault.New(fault.Precondition, "the backup of a bucket needs a StorageClass for buckets, and that of a volume one for volumes")
+	}
+	if isOfBuckets {
+		return nil, s.fillBucket(ctx, r)
+	}
+	return nil, s.fillVolume(ctx, r, class)
+}
+
+func (s *restore) fillVolume(ctx context.Context, r run, class *storagev1.StorageClass) error {
 	found, encrypted := s.object.Status.Backup, class.Parameters[backupjob.EncryptedParameter] == "true"
 	switch size := s.object.Spec.Claim.Size; {
 	case found.Encrypted && !encrypted && !s.object.Spec.Claim.AllowUnencrypted:
-		return nil, fault.New(fault.Precondition, "the volume was encrypted, but the StorageClass %s is not: choose an encrypted class, "+
+		return fault.New(fault.Precondition, "the volume was encrypted, but the StorageClass %s is not: choose an encrypted class, "+
 			"or set spec.claim.allowUnencrypted", class.Name)
 	case found.Block && backup.TypeOf(storage.Driver(class.Provisioner)) == backup.TypeCephFS:
-		return nil, fault.New(fault.Precondition, "the backup is of a block volume, which CephFS cannot provide: choose a class of RBD")
+		return fault.New(fault.Precondition, "the backup is of a block volume, which CephFS cannot provide: choose a class of RBD")
 	case found.Block && size != nil && size.Value() < found.Bytes:
-		return nil, fault.New(fault.Precondition, "spec.claim.size is %s, but the block volume has %d bytes", size, found.Bytes)
+		return fault.New(fault.Precondition, "spec.claim.size is %s, but the block volume has %d bytes", size, found.Bytes)
 	}
 	spec := s.claimSpec(class.Provisioner)
 	if s.object.Spec.Claim.Size == nil { // the files may need more than the original request, because sizes are rounded up
@@ -189,9 +211,9 @@ func (s *restore) step(ctx context.Context, r run) (*backupjob.Report, error) {
 	}
 	claim, err := r.ensureClaim(ctx, spec)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return nil, r.startJob(ctx, backupjob.Request{Selector: backup.Selector{ID: found.ID}, Dense: encrypted}, claim)
+	return r.startJob(ctx, backupjob.Request{Selector: backup.Selector{ID: found.ID}, Dense: encrypted}, claim)
 }
 
 // record writes a run's progress or result to the status. An interrupted restore starts again, with a new volume.
@@ -218,11 +240,13 @@ func (s *restore) record(ctx context.Context, r run, report *backupjob.Report) e
 		r.Finished = true
 		s.object.Status.Backup = &v1alpha1.FoundBackup{
 			ID: report.ID, Time: metav1.NewTime(report.Time), Volume: report.Volume, Bytes: int64(report.Bytes), Block: report.Raw,
-			Encrypted: report.Encrypted, Claim: originalClaim(report.Claim),
+			Encrypted: report.Encrypted, Claim: originalClaim(report.Claim), Bucket: (*v1alpha1.OriginalBucket)(report.Bucket),
 		}
 		if report.Warning != "" {
 			s.events = append(s.events, event{corev1.EventTypeWarning, "RestoreWarning", report.Warning})
 		}
+	case s.object.Status.Backup.Bucket != nil:
+		s.object.Status.VolumeName, s.object.Status.Changed = bucketPrefix+s.object.Spec.Claim.Name, shorten(report.Message)
 	default:
 		claim, err := r.temporaryClaim(ctx)
 		if err != nil && !isFinal(err) {

@@ -178,6 +178,6 @@ func (s *service) isWanted(ctx context.Context, d mirrorapi.Details) (bool, erro
 			return false, client.IgnoreNotFound(err)
 		}
 	}
-	selector, err := metav1.LabelSelectorAsSelector(&p.Spec.Selector)
+	selector, err := metav1.LabelSelectorAsSelector(p.Spec.Selector)
 	return p.Spec.Mirror != nil && p.Spec.Mirror.Peer == d.Peer && (err != nil || selector.Matches(labels.Set(claim.Labels))), nil
 }

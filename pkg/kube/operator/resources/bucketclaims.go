@@ -78,7 +78,7 @@ func (c *Controller) EnsureBucketClaim(ctx context.Context, s *Connection, claim
 	if err := c.bindClaim(ctx, claim); err != nil {
 		return err
 	}
-	quota, err := quotaOf(claim.Spec.AdditionalConfig)
+	quota, err := QuotaOf(claim.Spec.AdditionalConfig)
 	if err != nil {
 		return err
 	}
@@ -183,8 +183,8 @@ func (c *Controller) storeOfClass(class *storagev1.StorageClass) (string, error)
 	return store, nil
 }
 
-// quotaOf reads a claim's quota. If a limit is given twice, the smaller one applies.
-func quotaOf(config map[string]string) (quota s3.Quota, err error) {
+// QuotaOf reads a claim's quota. If a limit is given twice, the smaller one applies.
+func QuotaOf(config map[string]string) (quota s3.Quota, err error) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		value := config[name]
 		switch name {
@@ -277,13 +277,13 @@ const region = "us-east-1"
 // wrote in the claim's status.
 func (c *Controller) writeClaimAccess(ctx context.Context, claim *objectbucket.ObjectBucketClaim, access [2]map[string]string) error {
 	meta := metav1.ObjectMeta{
-		Namespace: claim.Namespace, Name: claim.Name, Labels: map[string]string{workloads.LabelManager: workloads.ManagerName},
+		Namespace: claim.Namespace, Name: claim.AccessName(), Labels: map[string]string{workloads.LabelManager: workloads.ManagerName},
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(claim, objectbucket.Version.WithKind("ObjectBucketClaim"))},
 	}
 	secret := &corev1.Secret{ObjectMeta: meta, Type: corev1.SecretTypeOpaque, StringData: access[0]}
 	config := &corev1.ConfigMap{ObjectMeta: meta, Data: access[1]}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %v %s", claim.UID, access[1], access[0]["AWS_ACCESS_KEY_ID"]))
-	written := hex.EncodeToString(sum[:8])
+	written := hex.EncodeToString(sum[:8]) + strings.TrimPrefix(meta.Name, claim.Name)
 	for _, object := range []client.Object{config, secret} {
 		err := c.Create(ctx, object, workloads.FieldOwner)
 		switch {
@@ -305,6 +305,14 @@ func (c *Controller) writeClaimAccess(ctx context.Context, claim *objectbucket.O
 			}
 		case err != nil:
 			return fmt.Errorf("write the ObjectBucketClaim's Secret and ConfigMap: %w", err)
+		}
+	}
+	if claim.Status.Written != written && claim.Annotations[objectbucket.RestoredBy] != "" && meta.Name == claim.Name {
+		meta.Name += objectbucket.RestoringSuffix
+		for _, object := range []client.Object{&corev1.ConfigMap{ObjectMeta: meta}, &corev1.Secret{ObjectMeta: meta}} {
+			if err := c.Delete(ctx, object); client.IgnoreNotFound(err) != nil && !apierrors.IsForbidden(err) {
+				return fmt.Errorf("delete the Secret and ConfigMap of the restore: %w", err)
+			}
 		}
 	}
 	claim.Status.Written = written

@@ -15,11 +15,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/conditions"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
@@ -62,7 +64,11 @@ type Reconciler[T Resource] struct {
 
 func setUp[T Resource](manager ctrl.Manager, current func() *Controller, kind func(*Controller) *Reconciler[T]) error {
 	i := kind(current())
-	err := ctrl.NewControllerManagedBy(manager).For(i.NewObject(), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+	isRestored := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		return e.ObjectOld.GetAnnotations()[objectbucket.Restoring] != e.ObjectNew.GetAnnotations()[objectbucket.Restoring]
+	}}
+	changed := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, isRestored)
+	err := ctrl.NewControllerManagedBy(manager).For(i.NewObject(), builder.WithPredicates(changed)).
 		Watches(&v1alpha1.CephCluster{}, handler.EnqueueRequestsFromMapFunc(i.requestAll)).
 		Complete(reconcile.Func(func(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 			return kind(current()).Reconcile(ctx, request)

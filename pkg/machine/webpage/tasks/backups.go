@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -16,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/disk/usb"
-	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
@@ -66,18 +64,19 @@ func (m Machine) removeBackupTarget(ctx context.Context, a action) (task, error)
 	}, err
 }
 
-func (m Machine) backUp(_ context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (task, error) {
+func (m Machine) backUp(v protectable, a action) task {
+	request := backupapi.RunRequest{Volume: v.id, Type: v.kind, Target: a.From.Target}
 	return task{
-		Title: "backup of volume " + v.Name + " to " + a.From.Target, IsJob: true, Args: []string{v.Name, a.From.Target},
+		Title: "backup of " + v.String() + " to " + a.From.Target, IsJob: true, Args: []string{v.name, a.From.Target},
 		Run: func(ctx context.Context, progress func(string)) (r result, _ error) {
-			saved, err := backupapi.Run.Call(ctx, m.supervisor(), backupapi.RunRequest{Volume: v.ID, Target: a.From.Target}, progress)
+			saved, err := backupapi.Run.Call(ctx, m.supervisor(), request, progress)
 			for _, s := range saved {
 				r.Summary = fmt.Sprintf("backup %s has %s with %s", s.ShortID(), plural.Count(int(s.Files), "file"), s.Size)
 				r.Args, r.Warnings = []string{s.ShortID(), fmt.Sprint(s.Files), s.Size.String()}, s.AllWarnings(m.command())
 			}
 			return r, err
 		},
-	}, nil
+	}
 }
 
 func (m Machine) testBackups(_ context.Context, a action) (task, error) {
@@ -117,7 +116,7 @@ func (m Machine) deleteBackup(ctx context.Context, a action) (task, error) {
 		loss.Warnings = []string{"no other backup on target " + b.Target + " has files of this volume"}
 	}
 	return task{
-		Title: fmt.Sprintf("deletion of backup %s of volume %s", b.ShortID(), b.Volume.Name), Loss: loss, IsJob: true,
+		Title: fmt.Sprintf("deletion of backup %s of %s", b.ShortID(), b.Volume.Subject()), Loss: loss, IsJob: true,
 		Args: []string{b.ShortID(), b.Volume.Name},
 		Run: func(ctx context.Context, progress func(string)) (result, error) {
 			_, err := backupapi.Delete.Call(ctx, m.supervisor(), queryOf(b), progress)

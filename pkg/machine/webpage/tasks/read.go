@@ -77,7 +77,7 @@ func (m Machine) listFiles(ctx context.Context, q model.Query) (d model.Details,
 	err := m.Backups.Browse(ctx, sourceOf(q.From), func(ctx context.Context, c backups.Content) error {
 		order := browse.Order(q.Order)
 		page, err := browse.List(ctx, c, browse.Request{Path: string(q.From.Path), Search: q.Search, Order: order, After: string(q.After)})
-		d.Files = &model.Files{Volume: c.Volume, Time: c.Time, Of: fileOf(page.Of, order), More: page.More}
+		d.Files = &model.Files{Volume: c.Volume, Time: c.Time, Of: fileOf(page.Of, order), More: page.More, IsBucket: c.IsBucket}
 		for _, e := range page.Entries {
 			d.Files.Entries = append(d.Files.Entries, fileOf(e, order))
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
@@ -53,22 +54,40 @@ func (m Machine) restoreFiles(ctx context.Context, o volumeops.Volumes, v csicli
 	}, m.requireFilesystem(ctx, o, v)
 }
 
-func (m Machine) restoreVolume(ctx context.Context, a action) (task, error) {
+func (m Machine) checkNewVolume(ctx context.Context, a action) error {
 	_, err := withVolumes(m, func(o volumeops.Volumes) (any, error) { return nil, o.Client.CheckNameFree(ctx, "volume", "", a.Name) })
-	if err != nil && (!a.IsRepeat || !errors.Is(err, fault.Exists)) { // the restore itself tells its own remains from another volume
-		return task{}, err
+	if a.IsRepeat && errors.Is(err, fault.Exists) { // the restore itself tells its own remains from another volume
+		return nil
 	}
+	return err
+}
+
+// restoreVolume also restores a path of a bucket: under the bucket's own name, it adds the missing objects.
+func (m Machine) restoreVolume(ctx context.Context, a action) (task, error) {
 	if a.From.Snapshot != "" {
-		return m.cloneSnapshot(ctx, a)
+		t, err := m.cloneSnapshot(ctx, a)
+		return t, cmp.Or(m.checkNewVolume(ctx, a), err)
 	}
 	b, _, err := m.findBackup(ctx, a.From)
 	request := backupapi.RestoreRequest{Query: queryOf(b), As: a.Name, Untrusted: true}
+	if b.Volume.Type == backup.TypeBucket {
+		request.Path, err = path.Clean("/"+string(a.From.Path)), s3.CheckBucketName(a.Name)
+		if a.Name == b.Volume.Name {
+			request.As = ""
+		}
+	} else {
+		err = cmp.Or(m.checkNewVolume(ctx, a), err)
+	}
 	return task{
-		Title: fmt.Sprintf("restore of backup %s as volume %s", b.ShortID(), a.Name), IsJob: true, Args: []string{b.ShortID(), a.Name},
+		Title: fmt.Sprintf("restore of backup %s as %s", b.ShortID(), backup.Subject(b.Volume.Type, a.Name)), IsJob: true,
+		Args: []string{b.ShortID(), a.Name},
 		Run: func(ctx context.Context, progress func(string)) (r result, _ error) {
 			restored, err := backupapi.Restore.Call(ctx, m.supervisor(), request, progress)
 			for _, one := range restored {
 				r.Warnings = append(r.Warnings, one.Warnings...)
+				if one.Bucket != nil && one.Bucket.Existing > 0 {
+					r.Warnings = append(r.Warnings, "left unchanged, because the bucket has them: "+plural.Count(int(one.Bucket.Existing), "object"))
+				}
 			}
 			return r, err
 		},

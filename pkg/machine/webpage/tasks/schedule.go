@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/machine/volumeops"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
@@ -38,12 +40,32 @@ func scheduleRequest(volume string, a action) (request backupapi.ProtectRequest,
 	return request, err
 }
 
-func (m Machine) setSchedule(ctx context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (t task, err error) {
-	request, err := scheduleRequest(v.ID, a)
+// protectable is a volume or a bucket. The ID of a volume implies its kind.
+type protectable struct{ id, name, kind string }
+
+func (p protectable) String() string { return backup.Subject(p.kind, p.name) }
+
+func (m Machine) protectVolume(ctx context.Context, _ volumeops.Volumes, v csiclient.Volume, a action) (task, error) {
+	return m.protect(ctx, protectable{id: v.ID, name: v.Name}, a)
+}
+
+func (m Machine) protect(ctx context.Context, p protectable, a action) (task, error) {
+	if a.Verb == model.SetSchedule {
+		return m.setSchedule(ctx, p, a)
+	}
+	if p.kind == backup.TypeBucket {
+		return m.backUp(p, a), s3.CheckBucketName(p.name) // without a name, everything would be backed up
+	}
+	return m.backUp(p, a), nil
+}
+
+func (m Machine) setSchedule(ctx context.Context, v protectable, a action) (t task, err error) {
+	request, err := scheduleRequest(v.id, a)
 	if err != nil {
 		return t, err
 	}
-	now, err := backupapi.Protect.Call(ctx, m.supervisor(), backupapi.ProtectRequest{Volume: v.ID}.Preview())
+	request.Type = v.kind
+	now, err := backupapi.Protect.Call(ctx, m.supervisor(), backupapi.ProtectRequest{Volume: v.id, Type: v.kind}.Preview())
 	t.Current = model.ScheduleSettings(now)
 	if err != nil || !maps.Equal(t.Current, a.Seen) { // the request may name a target that is gone
 		return t, err
@@ -53,7 +75,7 @@ func (m Machine) setSchedule(ctx context.Context, _ volumeops.Volumes, v csiclie
 		return t, err
 	}
 	after := model.ScheduleSettings(rows)
-	t.Title = fmt.Sprintf("set the schedule of volume %s: snapshots %s; backups %s", v.Name, after["snapshots"], after["backups"])
+	t.Title = fmt.Sprintf("set the schedule of %s: snapshots %s; backups %s", v, after["snapshots"], after["backups"])
 	if after["target"] != "" {
 		t.Title += " to " + after["target"]
 	}

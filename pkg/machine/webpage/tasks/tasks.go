@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/browse"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
@@ -52,9 +53,12 @@ type (
 
 // Prepare checks an action, and changes nothing.
 func (m Machine) Prepare(ctx context.Context, a model.Action) (backend.Task, error) {
+	if a.Volume == "" && (a.Verb == model.SetSchedule || a.Verb == model.BackUp) {
+		return m.protect(ctx, protectable{id: a.Name, name: a.Name, kind: backup.TypeBucket}, a)
+	}
 	ofVolume := map[model.Verb]func(context.Context, volumeops.Volumes, csiclient.Volume, action) (task, error){
 		model.MountVolume: m.mount, model.UnmountVolume: m.unmount, model.DeleteVolume: m.deleteVolume,
-		model.SetSchedule: m.setSchedule, model.BackUp: m.backUp, model.RestoreFiles: m.restoreFiles,
+		model.SetSchedule: m.protectVolume, model.BackUp: m.protectVolume, model.RestoreFiles: m.restoreFiles,
 	}[a.Verb]
 	if ofVolume != nil {
 		return withVolumes(m, func(o volumeops.Volumes) (task, error) {
