@@ -64,7 +64,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: kube-registry}}
       containers:
         - name: registry
-          image: registry:3.0.0
+          image: registry:3.2.0
           imagePullPolicy: IfNotPresent
           command: [/bin/registry, serve, /etc/distribution/config.yml]
           env:

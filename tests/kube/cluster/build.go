@@ -22,7 +22,7 @@ const (
 	resizerVersion     = "v2.2.0"
 	snapshotterVersion = "v8.6.0"
 	metadataVersion    = "v1.0.0"
-	registryVersion    = "3.0.0"
+	registryVersion    = "3.2.0"
 )
 
 // program returns the path of a built program.
