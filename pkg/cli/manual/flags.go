@@ -54,12 +54,12 @@ func flagsOf(set *pflag.FlagSet) []flag {
 // ownFlags returns the flags that a command's page lists. Inherited flags are listed on the pages of its parent commands.
 func ownFlags(cmd *cobra.Command) []flag { return flagsOf(cmd.LocalFlags()) }
 
-// minCommon is the number of commands that must share a flag before the reference describes it only once.
-const minCommon = 9
+// The reference describes a flag only once if this many commands share it: of the whole program, or below one of its commands.
+const minCommon, minShared = 9, 2
 
-// commonFlags returns the flags that many commands have with the same description, sorted by name. If one name has several descriptions,
-// only the most frequent one is returned.
-func commonFlags(root *cobra.Command) []flag {
+// commonFlags returns the flags that several commands below root have with the same description, sorted by name. If one name has several
+// descriptions, only the most frequent one is returned.
+func commonFlags(root *cobra.Command, least int, except []flag) []flag {
 	uses := map[flag]int{}
 	var count func(*cobra.Command)
 	count = func(parent *cobra.Command) {
@@ -74,7 +74,7 @@ func commonFlags(root *cobra.Command) []flag {
 		}
 	}
 	count(root)
-	maps.DeleteFunc(uses, func(_ flag, n int) bool { return n < minCommon })
+	maps.DeleteFunc(uses, func(f flag, n int) bool { return n < least || slices.Contains(except, f) })
 	common := slices.SortedFunc(maps.Keys(uses), func(a, b flag) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(uses[b], uses[a]), cmp.Compare(a.text, b.text), cmp.Compare(a.short, b.short))
 	})

@@ -129,3 +129,17 @@ func TestNoLineOfAManPageIsARequestByAccident(t *testing.T) {
 		t.Errorf("%q", pages)
 	}
 }
+
+func TestMarkdownDescribesSharedFlagsWithTheirGroup(t *testing.T) {
+	root, group := &cobra.Command{Use: "tool"}, &cobra.Command{Use: "disk"}
+	root.AddCommand(group)
+	for _, name := range []string{"add", "remove"} {
+		cmd := &cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}}
+		cmd.Flags().Bool("slow", false, "take your time")
+		group.AddCommand(cmd)
+	}
+	got := Markdown(root, "here")
+	if strings.Count(got, "take your time") != 1 || strings.Count(got, "[Shared flags](#tool-disk): `--slow`") != 2 {
+		t.Error(got)
+	}
+}

@@ -13,8 +13,8 @@ import (
 func Markdown(root *cobra.Command, source string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<!-- `make generate` writes this file from %s. -->\n\n# Commands of %s\n\n%s.\n", source, root.Name(), root.Short)
-	common := commonFlags(root)
-	markdownBody(&b, root, nil)
+	common := commonFlags(root, minCommon, nil)
+	markdownBody(&b, root, described{})
 	if len(common) > 0 {
 		fmt.Fprint(&b, "\n**Common flags**, for the commands that list them\n")
 		markdownFlags(&b, common)
@@ -27,24 +27,34 @@ func Markdown(root *cobra.Command, source string) string {
 	}
 	for _, s := range sections(root) {
 		for _, c := range s.commands {
-			markdownPage(&b, c, 2, common)
+			markdownPage(&b, c, 2, described{common: common, group: c, shared: commonFlags(c, minShared, common)})
 		}
 	}
 	return b.String()
 }
 
-func markdownPage(b *strings.Builder, cmd *cobra.Command, level int, common []flag) {
+// described has the flags that a page only names: those at the top of the document, and those on the page of its group.
+type described struct {
+	common, shared []flag
+	group          *cobra.Command
+}
+
+func markdownPage(b *strings.Builder, cmd *cobra.Command, level int, d described) {
 	fmt.Fprintf(b, "\n%s %s\n\n%s.\n", strings.Repeat("#", level), cmd.CommandPath(), cmd.Short)
-	markdownBody(b, cmd, common)
+	markdownBody(b, cmd, d)
+	if cmd == d.group && len(d.shared) > 0 {
+		fmt.Fprint(b, "\n**Shared flags**, for the commands that list them\n")
+		markdownFlags(b, d.shared)
+	}
 	for _, s := range sections(cmd) {
 		for _, c := range s.commands {
-			markdownPage(b, c, level+1, common)
+			markdownPage(b, c, level+1, d)
 		}
 	}
 }
 
-// markdownBody writes the part of a command's page that follows its summary. Common flags are only named.
-func markdownBody(b *strings.Builder, cmd *cobra.Command, common []flag) {
+// markdownBody writes the part of a command's page that follows its summary.
+func markdownBody(b *strings.Builder, cmd *cobra.Command, d described) {
 	for _, block := range blocks(cmd.Long) {
 		switch {
 		case !block.indented:
@@ -55,23 +65,29 @@ func markdownBody(b *strings.Builder, cmd *cobra.Command, common []flag) {
 			fmt.Fprintf(b, "\n```text\n%s\n```\n", dedent(block.text))
 		}
 	}
-	if !cmd.HasSubCommands() {
+	if !cmd.HasSubCommands() && strings.TrimSuffix(usage(cmd), " [flags]") != cmd.CommandPath() { // the heading has that
 		fmt.Fprintf(b, "\n```text\n%s\n```\n", usage(cmd))
 	}
 	if len(cmd.Aliases) > 0 {
 		fmt.Fprintf(b, "\nAlso called: `%s`\n", strings.Join(cmd.Aliases, "`, `"))
 	}
 	var own []flag
-	var names []string
+	var names, shared []string
 	for _, f := range ownFlags(cmd) {
-		if slices.Contains(common, f) {
+		switch {
+		case slices.Contains(d.common, f):
 			names = append(names, strings.Fields(f.name)[0])
-		} else {
+		case slices.Contains(d.shared, f):
+			shared = append(shared, strings.Fields(f.name)[0])
+		default:
 			own = append(own, f)
 		}
 	}
 	if len(own) > 0 {
 		markdownFlags(b, own)
+	}
+	if len(shared) > 0 {
+		fmt.Fprintf(b, "\n[Shared flags](#%s): `%s`\n", anchor(d.group), strings.Join(shared, "`, `"))
 	}
 	if len(names) > 0 {
 		fmt.Fprintf(b, "\nCommon flags: `%s`\n", strings.Join(names, "`, `"))
