@@ -143,7 +143,8 @@ rgw data = {dir}/{name}
 rgw enable apis = s3, admin
 admin socket = {dir}/run/{name}.asok
 log file = {dir}/log/{name}.log
-# do not log each request
-debug rgw = 0
+# request logs would contain the keys of restored S3 users
+debug rgw = 0/0
+debug rgw access = 0/0
 # rgw thread pool size keeps its default of 512: each write that waits for space occupies a thread, and reads need one too
 `

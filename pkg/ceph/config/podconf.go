@@ -65,6 +65,7 @@ admin socket = {dir}/run/{name}.asok
 rgw enable apis = s3, admin
 # request logs would contain the keys that administrators supply for S3 users
 debug rgw = 0/0
+debug rgw access = 0/0
 `
 
 // secureModeConf makes daemons and their clients refuse unencrypted connections.
