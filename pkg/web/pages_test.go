@@ -36,7 +36,7 @@ func TestEveryPageRendersInEveryStateLanguageAndRole(t *testing.T) {
 				html, at := w.Body.String(), fmt.Sprint(e.name, " ", name, " ", variant)
 				status := http.StatusOK
 				if variant.role == Viewer && slices.Contains([]string{"files", "logs", "backup-list", "confirm", "versions", "buckets",
-					"bucket-keys"}, name) {
+					"bucket-keys", "bucket-backups"}, name) {
 					status = http.StatusForbidden
 				}
 				if w.Code != status || !strings.Contains(html, `<html lang="`+variant.language[:2]) || strings.Count(html, "<h1") != 1 {

@@ -260,6 +260,7 @@ func (e example) urls() map[string]string {
 		all["volume-"+tab] = link("volume", "id", "v2", "tab", tab)
 	}
 	all["accounts"], all["bucket-keys"] = link("accounts", "name", "bob"), link("buckets", "user", "photos")
+	all["bucket-backups"] = link("buckets", "bucket", "holidays-0")
 	all["target"] = link("settings", "name", "admins")
 	all["share-user"] = link("shares", "user", "ann", "edit", "set-share-password")
 	all["share"], all["confirm"] = link("share", "name", "photos"), link("confirm", "verb", "delete-volume", "id", "v1")

@@ -249,6 +249,24 @@ func TestBackupStoresWholeVersionsOfChangingObjects(t *testing.T) {
 	})
 }
 
+// phantom lists an object that it does not have.
+type phantom struct{ *memory }
+
+func (p phantom) List(_ context.Context, each func(s3.Object)) error {
+	each(s3.Object{Key: "lost", Size: 1, Modified: time.Unix(1, 0)})
+	return nil
+}
+
+func TestBackupWarnsOfAListedObjectThatIsMissing(t *testing.T) {
+	withStages(t, func(t *testing.T, b *bed) {
+		source := Source{Objects: phantom{b.memory}, Dir: t.TempDir(), Spool: b.spool}
+		saved, err := backup.Save(t.Context(), b.repo, backup.Request{Producer: source.Save, Backup: backup.Backup{Time: time.Now()}})
+		if err != nil || len(saved.Warnings) != 1 || !saved.Empty {
+			t.Errorf("%+v: %v", saved, err)
+		}
+	})
+}
+
 func TestBackupFailsWithABrokenDownload(t *testing.T) {
 	withStages(t, func(t *testing.T, b *bed) {
 		b.objects["cut"] = content{Data: "all of the data"}
@@ -293,6 +311,7 @@ func TestPublicPolicyIsHeld(t *testing.T) {
 		`{"Statement": [{"Effect": "Allow", "Principal": "*", "Principal": "arn:aws:iam:::user/a"}]}`:       true,
 		`{"Statement": [{"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam:::user/a"}, "Action": "*"}]}`: false,
 		`{"Statement": {"Effect": "Deny", "Principal": "*"}}`:                                               false,
+		`{"Statement": {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam:::root"}}}`:                    true,
 		`no JSON`: true,
 	} {
 		if got := len(Settings{Documents: map[s3.Setting]string{s3.Policy: policy}}.Held()) > 0; got != want {

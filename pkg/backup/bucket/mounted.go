@@ -7,14 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 )
 
@@ -26,26 +23,20 @@ func (m mounted) show(ctx context.Context, run func() (restic.Summary, error)) e
 	defer fail(nil)
 	d := &downloads{tree: newTree(m.objects), open: map[uint64]*download{}, fail: fail}
 	d.start = func(o *object, to io.Writer) error { return m.copy(ctx, o, to) }
-	server, err := fuse.NewServer(d, m.dataDir(), &fuse.MountOptions{
-		Name: "holdfast-bucket", DirectMountStrict: true, DirectMountFlags: unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC,
-		DisableXAttrs: true, DisableSplice: true, MaxWrite: 1 << 20,
-	})
+	server, err := mount(d, m.dataDir())
 	if err != nil {
 		return fmt.Errorf("mount the bucket with FUSE: %w", err)
 	}
 	var serving sync.WaitGroup
 	serving.Go(server.Serve)
-	if err = server.WaitMount(); err == nil {
-		var summary restic.Summary
-		if summary, err = run(); err == nil && (summary.Files != d.files || d.finished.Load() != d.wanted) {
-			err = errMisread
-		}
+	summary, err := run()
+	if err == nil && (summary.Files != d.files || d.finished.Load() != d.wanted) {
+		err = errMisread
 	}
 	failure := context.Cause(ctx)
 	fail(nil)
 	d.close()
-	// MNT_FORCE also ends the server if another process has copied the mount into its namespace.
-	stuck := unix.Unmount(m.dataDir(), unix.MNT_DETACH|unix.MNT_FORCE)
+	stuck := unmount(m.dataDir())
 	if stuck == nil {
 		serving.Wait()
 	}
@@ -177,13 +168,4 @@ func (d *downloads) close() {
 	}
 	d.mu.Unlock()
 	d.running.Wait()
-}
-
-// Unmount removes the file system that a killed backup has left in its directory. It leaves any other.
-func Unmount(dir string) {
-	data := filepath.Join(dir, backup.DataDir)
-	var stat unix.Statfs_t
-	if errors.Is(unix.Statfs(data, &stat), unix.ENOTCONN) { // its server is gone
-		_ = unix.Unmount(data, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // the removal of the directory reports a failure
-	}
 }

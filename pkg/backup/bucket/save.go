@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
@@ -103,6 +104,9 @@ func (source Source) Save(ctx context.Context, p backup.Production) (made backup
 		}
 		err = s.write(ctx)
 	}
+	if err == nil {
+		made.Warnings, err = s.confirmDeletions(ctx)
+	}
 	for _, o := range s.objects {
 		if o.state == stored {
 			made.Files, made.Size = made.Files+1, made.Size+storage.Bytes(o.size)
@@ -113,6 +117,25 @@ func (source Source) Save(ctx context.Context, p backup.Production) (made backup
 	}
 	made.Samples = s.samples
 	return made, err
+}
+
+// confirmDeletions warns of objects that could not be found although the bucket still lists them.
+func (s *saver) confirmDeletions(ctx context.Context) (warnings []string, err error) {
+	if !slices.ContainsFunc(s.objects, func(o *object) bool { return o.state == gone }) {
+		return nil, nil
+	}
+	var lost []string
+	err = s.Objects.List(ctx, func(listed s3.Object) {
+		i, found := find(s.objects, listed.Key)
+		if found && s.objects[i].state == gone && listed.Modified.UnixNano() <= s.objects[i].modified {
+			lost = append(lost, listed.Key)
+		}
+	})
+	if len(lost) > 0 {
+		warnings = []string{fmt.Sprintf("the backup lacks %s that the gateway lists but cannot find, such as %q",
+			plural.Count(len(lost), "object"), lost[0])}
+	}
+	return warnings, err
 }
 
 func (s *saver) dataDir() string { return filepath.Join(s.Dir, backup.DataDir) }

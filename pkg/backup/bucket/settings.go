@@ -6,7 +6,6 @@ import (
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
 	"errors"
-	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -162,8 +161,23 @@ func isPublic(policy string) bool {
 		return true
 	}
 	return slices.ContainsFunc(list, func(s statement) bool {
-		return s.Effect != "Deny" && (s.Principal == nil || strings.Contains(fmt.Sprint(s.Principal), "*"))
+		return s.Effect != "Deny" && !namesUsers(s.Principal)
 	})
+}
+
+// userARN excludes arn:aws:iam:::root, which stands for all users.
+var userARN = regexp.MustCompile(`^arn:aws:iam::[^:*?]*:user/[^*?]+$`)
+
+func namesUsers(principal any) bool {
+	switch p := principal.(type) {
+	case string:
+		return userARN.MatchString(p)
+	case []any:
+		return !slices.ContainsFunc(p, func(one any) bool { return !namesUsers(one) })
+	case map[string]any:
+		return len(p) == 1 && namesUsers(p["AWS"])
+	}
+	return false
 }
 
 // Apply gives a bucket the settings that it lacks. It leaves out those of Held unless they are confirmed.

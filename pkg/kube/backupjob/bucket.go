@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/bucket"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
@@ -83,13 +85,20 @@ func (j *job) restoreBucket(ctx context.Context, b backup.Backup) error {
 		return err
 	}
 	defer selection.Close()
-	if held := settings.DescribeHeld(); held != "" && !j.BucketRules {
-		j.report.Message = fmt.Sprintf("the bucket had %s, which only spec.claim.bucketRules restores", held)
-	}
 	return j.withBucket(func(client s3.Client) error {
-		if _, err := selection.Restore(ctx, client, j.logProgress); err != nil {
+		existing, err := selection.Restore(ctx, client, j.logProgress)
+		if err != nil {
 			return err
 		}
+		var changes []string
+		if existing > 0 {
+			changes = append(changes, fmt.Sprintf("it kept %s that it had already, from an earlier attempt or as a retained bucket; "+
+				"a claim with another name gets all of the backup's", plural.Count(int(existing), "object")))
+		}
+		if held := settings.DescribeHeld(); held != "" && !j.BucketRules {
+			changes = append(changes, fmt.Sprintf("the bucket had %s, which only spec.claim.bucketRules restores", held))
+		}
+		j.report.Message = strings.Join(changes, "; ")
 		return settings.Apply(ctx, client, j.BucketRules)
 	})
 }

@@ -100,11 +100,12 @@ func (x saver) storeBucket(ctx context.Context, batch *backup.Batch, one *turn, 
 // tendBucket forgets a deleted bucket, and reports a restore that has ended early.
 func (x scheduler) tendBucket(ctx context.Context, v volumeState) error {
 	isListed := slices.ContainsFunc(x.Gateway().Buckets(), func(b s3.Bucket) bool { return b.Name == v.Name && b.Lineage == v.ID })
+	mayBeGone := x.Gateway().IsOn() && !isListed
 	switch {
-	case !x.Gateway().IsOn() || isListed && (v.Restoring == nil || v.Restoring.Error != ""):
-		return nil
-	case v.Restoring != nil:
+	case v.Restoring != nil && (v.Restoring.Error == "" || mayBeGone): // any machine reports it, because it delays the pruning
 		return x.hold(ctx, v.key(), nil, func(ctx context.Context) error { return x.reportIncomplete(ctx, v.Name) })
+	case !mayBeGone:
+		return nil
 	}
 	found, err := x.findBucket(ctx, v.Name)
 	if errors.Is(err, fault.NotFound) || err == nil && found.lineage != v.ID {

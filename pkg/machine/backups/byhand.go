@@ -29,6 +29,10 @@ func (x saver) runByHand(ctx context.Context, request backupapi.RunRequest) (sav
 					fault.New(fault.Precondition, "the backups of volume %s have commands on %s: run this command there", v.Name, on))
 				return true
 			}
+			if v.isBucket() && !x.Gateway().IsOn() {
+				err = errors.Join(err, fault.New(fault.Precondition, "bucket %s needs an S3 gateway: run this command on a machine with one", v.Name))
+				return true
+			}
 			if targetOf(v) == name {
 				group = append(group, v)
 			}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -88,12 +89,21 @@ func (r *bucketRestore) run(ctx context.Context, name string) (err error) {
 	}
 	exists, isResumed := r.bucket.Lineage != "", r.state.isIncomplete(r.bucket)
 	isRestored := exists && r.state.ID == r.bucket.Lineage && r.state.Origin != "" && r.state.Origin == from.Volume.Lineage
+	isPart := strings.Trim(r.request.Path, "/") != ""
 	switch {
-	case isResumed && (!from.HasID(r.state.Restoring.Token) || cmp.Or(r.request.Path, "/") != cmp.Or(r.state.Restoring.Path, "/")):
+	case isResumed && !from.HasID(r.state.Restoring.Token) && r.request.ID == "":
 		return fault.New(fault.Precondition, "%s", r.describeIncomplete(r.state))
-	case !exists || isResumed:
+	case !exists && isPart && name == from.Volume.Name: // a later restore of everything would skip the bucket
+		return fault.Advise(fault.New(fault.Precondition, "bucket %s does not exist: restore all of it, or the part under another name", name),
+			"other-name", " with --as")
+	case !exists || isResumed && (!isPart || r.request.Path == r.state.Restoring.Path):
 		return r.create(ctx)
 	case r.request.Path != "" && r.request.As == "":
+		if !isRestored && r.bucket.Lineage != from.Volume.Lineage {
+			if err := r.checkReceiver(ctx); err != nil {
+				return err
+			}
+		}
 		return r.withSelection(ctx, r.fill)
 	case isRestored && r.request.BucketRules:
 		return r.applyHeld(ctx)
@@ -118,8 +128,9 @@ func (m *machine) describeIncomplete(v volumeState) string {
 	if v.Restoring.Path != "" {
 		words = append(words, "--path", v.Restoring.Path)
 	}
-	return fmt.Sprintf("bucket %s is incomplete, because its restore has ended early: continue with `%s`, or delete the bucket", v.Name,
-		m.Command(words...))
+	return fmt.Sprintf("bucket %s is incomplete, because its restore has ended early: continue with `%s`, or with the ID of another "+
+		"backup. Otherwise delete the bucket, or accept it as it is with `%s`", v.Name, m.Command(words...),
+		m.Command("bucket", "protect", v.Name, "--backups", "RULE"))
 }
 
 // reportIncomplete records that a restore has ended early, or forgets it if it has left no bucket. The caller holds the bucket's lease.
@@ -182,7 +193,7 @@ func (r *bucketRestore) create(ctx context.Context) error {
 		return err
 	}
 	rules := volumeState{Name: name, Type: backup.TypeBucket}
-	if r.request.Path == "" || r.request.Path == "/" { // the backups of a part would expire those of the whole
+	if strings.Trim(r.request.Path, "/") == "" {
 		if rules, err = r.planRules(ctx, name, r.others, r.result); err != nil {
 			return err
 		}
@@ -191,6 +202,7 @@ func (r *bucketRestore) create(ctx context.Context) error {
 	r.describe(owner, isNew)
 	return r.withSelection(ctx, func(ctx context.Context, selection *bucket.Selection) error {
 		mark := &restoring{Token: from.ID, Owner: owner.Name, Source: from.Volume.Name, Path: r.request.Path}
+		mark.IsNewUser = isNew || slices.Contains(r.newUsers, owner.Name) || r.state.isCreating(owner.Name)
 		if err := r.save(ctx, volumeState{Restoring: mark}); err != nil {
 			return err
 		}
@@ -200,7 +212,7 @@ func (r *bucketRestore) create(ctx context.Context) error {
 		if err := r.save(ctx, volumeState{Restoring: mark}); err != nil {
 			return err
 		}
-		if err := r.fill(ctx, selection); err != nil {
+		if err := r.withoutUserQuota(ctx, mark, func() error { return r.fill(ctx, selection) }); err != nil {
 			return err
 		}
 		if err := cmp.Or(r.applySettings(ctx), r.gateway.SetBucketQuota(ctx, r.bucket, bucket.QuotaOf(from.Volume.Parameters))); err != nil {
@@ -210,6 +222,21 @@ func (r *bucketRestore) create(ctx context.Context) error {
 		rules.Origin = from.Volume.Lineage
 		return r.save(ctx, rules)
 	})
+}
+
+func (v volumeState) isCreating(user string) bool {
+	return v.Restoring != nil && v.Restoring.IsNewUser && v.Restoring.Owner == user
+}
+
+// withoutUserQuota lifts the quota of a user that the restore has created, because the objects may exceed it.
+func (r *bucketRestore) withoutUserQuota(ctx context.Context, mark *restoring, work func() error) error {
+	if !mark.IsNewUser || r.settings.Owner == nil {
+		return work()
+	}
+	if err := r.gateway.SetUserQuota(ctx, mark.Owner, s3.Quota{}); err != nil {
+		return err
+	}
+	return errors.Join(work(), r.gateway.SetUserQuota(context.WithoutCancel(ctx), mark.Owner, r.settings.Owner.User().Quota))
 }
 
 func (r *bucketRestore) save(ctx context.Context, next volumeState) error {
@@ -264,13 +291,34 @@ func (r *bucketRestore) chooseOwner(ctx context.Context) (owner s3.User, isNew b
 	case present.Name == s3.Administrator:
 		return owner, false, fault.New(fault.Denied, "Holdfast's own S3 user cannot own a bucket")
 	}
-	isKnown := r.bucket.Owner != "" || r.request.Owner != "" || !r.result.From.OtherCluster || slices.Contains(r.newUsers, name) ||
-		slices.ContainsFunc(present.Keys, func(k s3.Key) bool { return slices.Contains(owner.Keys, k) })
-	if !isKnown {
-		err = fault.Advise(fault.New(fault.Exists, "user %s exists with other keys than in the backup, so it may be someone else", name),
-			fault.CommandLine, ": confirm or choose the bucket's owner with --owner")
+	if r.bucket.Owner != "" && r.state.Restoring.Source == r.result.From.Volume.Name { // the first attempt has checked the user
+		return present, false, nil
 	}
-	return present, false, err
+	return present, false, r.requireSameUser(ctx, present)
+}
+
+// checkReceiver keeps objects out of a stranger's bucket that has the old name.
+func (r *bucketRestore) checkReceiver(ctx context.Context) error {
+	present, err := r.gateway.User(ctx, r.bucket.Owner)
+	if err = cmp.Or(err, r.loadSettings(ctx)); err != nil {
+		return err
+	}
+	return r.requireSameUser(ctx, present)
+}
+
+// requireSameUser does not trust a name, which someone else may have got since the backup.
+func (r *bucketRestore) requireSameUser(ctx context.Context, present s3.User) error {
+	old := cmp.Or(r.settings.Owner, &bucket.Owner{}).User()
+	if present.Name == r.request.Owner || present.Name == old.Name && (slices.Contains(r.newUsers, old.Name) || r.state.isCreating(old.Name)) ||
+		slices.ContainsFunc(present.Keys, func(k s3.Key) bool { return slices.Contains(old.Keys, k) }) {
+		return nil
+	}
+	owned, err := r.gateway.Buckets(ctx, present.Name)
+	if err != nil || slices.ContainsFunc(owned, func(b s3.Bucket) bool { return b.Lineage == r.result.From.Volume.Lineage }) {
+		return err
+	}
+	return fault.Advise(fault.New(fault.Exists, "user %s has none of the keys in the backup, so it may be someone else", present.Name),
+		fault.CommandLine, ": confirm or choose the bucket's owner with --owner")
 }
 
 func (r *bucketRestore) createBucket(ctx context.Context, owner s3.User, isNew bool) (err error) {

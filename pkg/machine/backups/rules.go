@@ -113,6 +113,9 @@ func (x scheduler) protect(ctx context.Context, request backupapi.ProtectRequest
 	x.commanding.RLock()
 	defer x.commanding.RUnlock()
 	change := func(v *volumeState) error {
+		if v.isBucket() && request.Backups != nil && v.Restoring != nil && v.Restoring.Error != "" {
+			v.Restoring = nil // see describeIncomplete
+		}
 		if err := v.claim(r); err != nil {
 			return err
 		}

@@ -181,10 +181,9 @@ func lockMountPoint(dir string) (mountPoint, error) {
 }
 
 func (x temporaries) removeMountPoint(ctx context.Context, m mountPoint) error {
-	if err := x.csi.UnmountTemporary(ctx, m.dir); err != nil {
+	if err := errors.Join(x.csi.UnmountTemporary(ctx, m.dir), bucket.Unmount(m.dir)); err != nil {
 		return err
 	}
-	bucket.Unmount(m.dir)
 	if err := os.Remove(m.path()); err != nil && !errors.Is(err, fs.ErrNotExist) { // never recursively: it may be a volume
 		return err
 	}

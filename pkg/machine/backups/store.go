@@ -107,6 +107,8 @@ type restoring struct {
 	Owner  string `json:"owner,omitempty"`
 	Source string `json:"source,omitempty"`
 	Path   string `json:"path,omitempty"`
+	// IsNewUser is set if the restore creates Owner, whose quota it sets last.
+	IsNewUser bool `json:"new_user,omitempty"`
 }
 
 func volumeKey(volumeType, name string) string { return "volume/" + volumeType + "/" + name }

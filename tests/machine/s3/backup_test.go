@@ -337,6 +337,7 @@ func (f *fire) isPublic(t *testing.T, bucket string) bool {
 
 func (f *fire) restoreAll(t *testing.T) {
 	f.newCluster(t)
+	f.refused(t, "--as", "backup", "restore", "photos", "--path", "dir/file")
 	f.wantOutput(t, "arn:aws:s3:::photos/*", "backup", "restore", "--all", "--dry-run")
 	if out := f.must(t, "bucket", "user", "list"); strings.Contains(out, "family") {
 		t.Errorf("the dry run has created a user:\n%s", out)
@@ -366,6 +367,12 @@ func (f *fire) restoreAll(t *testing.T) {
 	f.wantOutput(t, "5 GiB", "bucket", "user", "list")
 	f.wantOutput(t, "yearly=3", "backup", "status")
 	f.wantOutput(t, "left unchanged", "backup", "restore", "--all")
+	logs, _ := filepath.Glob(filepath.Join(f.dir, "log", "*.log"))
+	for _, name := range logs {
+		if text, _ := os.ReadFile(name); bytes.Contains(text, []byte(f.user.SecretKey)) || bytes.Contains(text, []byte("secret-key=")) {
+			t.Errorf("%s has a secret key", name)
+		}
+	}
 }
 
 func (f *fire) restoreRules(t *testing.T) {
@@ -383,6 +390,9 @@ func (f *fire) keepUser(t *testing.T) {
 	stranger := f.newUser(t, "family")
 	f.refused(t, "--owner", "backup", "restore", "inbox", "--id", f.newestBackup(t, "inbox"))
 	f.refused(t, "own S3 user", "backup", "restore", "inbox", "--id", f.newestBackup(t, "inbox"), "--owner", "holdfast-admin")
+	f.must(t, "bucket", "create", "photos")
+	f.refused(t, "someone else", "backup", "restore", "photos", "--id", f.newestBackup(t, "photos"), "--path", "/")
+	f.must(t, "bucket", "delete", "photos")
 	f.must(t, "bucket", "user", "delete", "family")
 	f.wantOutput(t, "none of its old keys", "backup", "restore", "inbox", "--id", f.newestBackup(t, "inbox"), "--new-keys")
 	for _, u := range []user{f.user, stranger} {

@@ -135,19 +135,24 @@ func (s *restore) newBucketClaim() *objectbucket.ObjectBucketClaim {
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: s.object.Namespace, Name: wanted.Name, Labels: s.claimLabels(), Annotations: map[string]string{},
 		},
-		Spec: objectbucket.ObjectBucketClaimSpec{StorageClassName: wanted.StorageClassName, AdditionalConfig: map[string]string{}},
+		Spec: objectbucket.ObjectBucketClaimSpec{StorageClassName: wanted.StorageClassName},
 	}
 	maps.Copy(claim.Annotations, wanted.Annotations)
 	claim.Annotations[annotationRestore], claim.Annotations[objectbucket.Restoring] = s.object.Name, found.ID
 	if found.Volume == wanted.Name {
 		claim.Spec.BucketName = found.Bucket.Name
 	}
-	for name, limit := range map[string]int64{bucket.MaxSize: found.Bucket.MaxSize, bucket.MaxObjects: found.Bucket.MaxObjects} {
+	return claim
+}
+
+func quotaConfig(b *v1alpha1.OriginalBucket) map[string]string {
+	config := map[string]string{}
+	for name, limit := range map[string]int64{bucket.MaxSize: b.MaxSize, bucket.MaxObjects: b.MaxObjects} {
 		if limit > 0 {
-			claim.Spec.AdditionalConfig[name] = strconv.FormatInt(limit, 10)
+			config[name] = strconv.FormatInt(limit, 10)
 		}
 	}
-	return claim
+	return config
 }
 
 // releaseBucket lets a complete bucket have the Secret and the ConfigMap that applications use.
@@ -161,6 +166,7 @@ func (s *restore) releaseBucket(ctx context.Context, r run) error {
 	case claim.Annotations[objectbucket.Restoring] != "":
 		patch := client.MergeFromWithOptions(claim.DeepCopy(), client.MergeFromWithOptimisticLock{})
 		delete(claim.Annotations, objectbucket.Restoring)
+		claim.Spec.AdditionalConfig = quotaConfig(s.object.Status.Backup.Bucket) // not earlier, because the objects may exceed it
 		if err := s.Client.Patch(ctx, claim, patch); err != nil {
 			return fmt.Errorf("release the ObjectBucketClaim %s: %w", claim.Name, err)
 		}
