@@ -95,6 +95,9 @@ func (c Client) describe(ctx context.Context, key string, response *http.Respons
 		}
 		err = c.send(ctx, call{method: http.MethodGet, object: key, query: query}, into(&set))
 	}
+	if errors.Is(err, fault.NotFound) { // the object was just replaced or deleted, but the response has all of this version
+		err = nil
+	}
 	for _, t := range set.Tags {
 		tags.Add(t.Key, t.Value)
 	}

@@ -15,11 +15,11 @@ spec:
     objectSelector: {matchExpressions: [{key: holdfast.io/run, operator: Exists}]}
     resourceRules: [{apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE]}]
   mutations:
-    - patchType: ApplyConfiguration
-      applyConfiguration:
+    - patchType: JSONPatch
+      jsonPatch:
         expression: >-
-          Object{spec: Object.spec{hostAliases: [
-          Object.spec.hostAliases{ip: 'ADDRESS', hostnames: ['ceph-rgw-objects.holdfast-system.svc']}]}}
+          [JSONPatch{op: 'add', path: '/spec/hostAliases',
+          value: [{'ip': dyn('ADDRESS'), 'hostnames': dyn(['ceph-rgw-objects.holdfast-system.svc'])}]}]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
@@ -93,6 +93,10 @@ func testBucketBackup(t *testing.T, b bed) {
 	}
 	apply(bucketBackup)
 	kubectl("wait", "pod/offsite", "--for=condition=Ready", "--timeout=110s")
+	eventually(t, "the policy to give pods the address", func() (bool, string) {
+		out := kubectl("run", "probe", "--image=none", "--labels=holdfast.io/run=probe", "--dry-run=server", "--output=json")
+		return strings.Contains(out, address), out
+	})
 	server = kubectl("get", "pod/offsite", "--output=jsonpath={.status.podIP}")
 	apply(bucketProtection)
 	await("volumeprotection/buckets", "claims[0].lastTest", "")
