@@ -141,11 +141,11 @@ func (d *downloads) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fus
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	n, err := io.ReadFull(from.pipe, buffer[:min(len(buffer), int(in.Size))])
-	isEnd := err == io.EOF || err == io.ErrUnexpectedEOF //nolint:errorlint // only ReadFull's own errors mean that
+	isEnd := err == io.EOF || err == io.ErrUnexpectedEOF
 	if in.Offset != from.offset || err != nil && !isEnd {
 		return nil, fuse.EIO
 	}
-	from.offset += uint64(n) //nolint:gosec // a count is not negative
+	from.offset += uint64(n)
 	if isEnd && !from.isRead.Swap(true) && d.nodes[in.NodeId].isWanted {
 		d.finished.Add(1)
 	}

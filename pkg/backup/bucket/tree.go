@@ -54,7 +54,7 @@ func newTree(objects []*object) *tree {
 // attributes has no inode number that depends on other objects, so that restic stores an unchanged directory only once.
 func (t *tree) attributes(id uint64) fuse.Attr {
 	n := t.nodes[id]
-	a := fuse.Attr{Ino: 1, Mode: unix.S_IFDIR | 0o700, Nlink: 1, Size: uint64(n.size)} //nolint:gosec // a size is not negative
+	a := fuse.Attr{Ino: 1, Mode: unix.S_IFDIR | 0o700, Nlink: 1, Size: uint64(n.size)}
 	if n.object != nil {
 		a.Mode = unix.S_IFREG | 0o600
 	}

@@ -153,7 +153,7 @@ type download struct {
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	d.offset += int64(n)
-	if err == nil || err == io.EOF || d.offset == d.opened {
+	if err == nil || errors.Is(err, io.EOF) || d.offset == d.opened {
 		return n, err //nolint:wrapcheck // io.EOF must stay itself
 	}
 	next, err := d.reopen(d.offset)

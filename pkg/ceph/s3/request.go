@@ -120,7 +120,7 @@ func refusalOf(response *http.Response) error {
 	class := cmp.Or(map[string]error{"QuotaExceeded": fault.Exhausted, "NoSuchBucket": fault.Aborted}[said.Code], map[int]error{
 		http.StatusConflict: fault.Exists, http.StatusForbidden: fault.Denied, http.StatusBadRequest: fault.Invalid,
 		http.StatusNotFound: fault.NotFound, http.StatusPreconditionFailed: fault.Precondition,
-	}[response.StatusCode], error(fault.Unavailable))
+	}[response.StatusCode], fault.Unavailable)
 	return fault.New(class, "the gateway has refused the request: %s", cmp.Or(strings.TrimSpace(said.Code+" "+said.Message), response.Status))
 }
 

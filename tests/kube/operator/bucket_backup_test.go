@@ -78,7 +78,9 @@ spec:
 `
 
 func testBucketBackup(t *testing.T, b bed) {
-	kubectl := func(arguments ...string) string { return b.kubectl(t, append([]string{"--namespace=default"}, arguments...)...) }
+	kubectl := func(arguments ...string) string {
+		return b.kubectl(t, append([]string{"--namespace=default"}, arguments...)...)
+	}
 	address, server := b.kubectl(t, "get", "service", "ceph-rgw-objects", "--output=jsonpath={.spec.clusterIP}"), ""
 	apply := func(manifest string) {
 		manifest = strings.NewReplacer("ADDRESS", address, "SERVER", server).Replace(manifest)
