@@ -309,7 +309,8 @@ func (r *bucketRestore) checkReceiver(ctx context.Context) error {
 // requireSameUser does not trust a name, which someone else may have got since the backup.
 func (r *bucketRestore) requireSameUser(ctx context.Context, present s3.User) error {
 	old := cmp.Or(r.settings.Owner, &bucket.Owner{}).User()
-	if present.Name == r.request.Owner || present.Name == old.Name && (slices.Contains(r.newUsers, old.Name) || r.state.isCreating(old.Name)) ||
+	isRestored := present.Name == old.Name && (slices.Contains(r.newUsers, old.Name) || r.state.isCreating(old.Name))
+	if present.Name == r.request.Owner || isRestored ||
 		slices.ContainsFunc(present.Keys, func(k s3.Key) bool { return slices.Contains(old.Keys, k) }) {
 		return nil
 	}

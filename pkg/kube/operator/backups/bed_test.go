@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/backupjob"
 	"github.com/holdfast-storage/holdfast/pkg/kube/conditions"
@@ -56,6 +57,7 @@ func startServer(t *testing.T) server {
 	scheme, s := runtime.NewScheme(), server{Server: started}
 	must(t, clientgoscheme.AddToScheme(scheme))
 	must(t, v1alpha1.AddToScheme(scheme))
+	must(t, objectbucket.AddToScheme(scheme))
 	config.QPS = -1
 	s.admin, err = client.New(config, client.Options{Scheme: scheme})
 	must(t, err)
@@ -262,6 +264,7 @@ func (b *bed) step(c *Controller, object client.Object) (busy bool, err error) {
 	result, err := reconcile(b.t.Context(), request)
 	b.playSnapshots()
 	b.playClaims()
+	b.playBuckets()
 	b.playJobs()
 	must(b.t, b.admin.Get(b.t.Context(), request.NamespacedName, object))
 	return result.RequeueAfter == busyInterval, err

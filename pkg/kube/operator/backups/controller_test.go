@@ -47,6 +47,8 @@ func TestOnAnAPIServer(t *testing.T) {
 		{"a-restore-overwrites-nothing", "baseline", testRestoreOverwritesNothing},
 		{"a-failed-restore-leaves-nothing", "baseline", testFailedRestore},
 		{"encrypted-stays-encrypted", "baseline", testEncryptedRestore},
+		{"buckets-are-backed-up", "baseline", testBucketBackup},
+		{"a-bucket-is-released-when-complete", "baseline", testBucketRestore},
 		{"restore-warning", "baseline", testRestoreWarning},
 		{"damage-in-a-restore-stops-the-expiry", "baseline", testDamageInARestore},
 		{"a-restored-claim-fits-its-manifest", "baseline", testRestoredClaimFits},
