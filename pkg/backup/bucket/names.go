@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -11,20 +12,26 @@ import (
 // OddDir is the directory in backup.DataDir for the objects whose keys are no paths.
 const OddDir = ".holdfast-odd-keys"
 
-// isPath reports whether a key names a file below a directory, and no other key names the same.
-func isPath(key string) bool {
-	const maxName = 255
-	parts := strings.Split(key, "/")
-	return parts[0] != OddDir && utf8.ValidString(key) && !strings.ContainsRune(key, 0) &&
-		!slices.ContainsFunc(parts, func(name string) bool { return name == "" || name == "." || name == ".." || len(name) > maxName })
+const maxName = 255
+
+func isNoName(name string) bool {
+	return name == "" || name == "." || name == ".." || len(name) > maxName
 }
 
-// oddPath keeps the end of the key readable, so that a search finds the object.
+// isPath reports whether a key names a file below a directory, and no other key names the same.
+func isPath(key string) bool {
+	parts := strings.Split(key, "/")
+	return parts[0] != OddDir && utf8.ValidString(key) && !strings.ContainsRune(key, 0) && !slices.ContainsFunc(parts, isNoName)
+}
+
+// oddPath gives an object a directory of its own. It keeps the usable names of the key, so that a search finds the object.
 func oddPath(key string) string {
-	const maxShown = 180
 	sum := sha256.Sum256([]byte(key))
-	shown := strings.ToValidUTF8(key[max(0, len(key)-maxShown):], "")
-	return OddDir + "/" + hex.EncodeToString(sum[:16]) + "-" + strings.NewReplacer("/", "_", "\x00", "_").Replace(shown)
+	parts := strings.Split(strings.ReplaceAll(key, "\x00", "_"), "/")
+	for i, name := range parts {
+		parts[i] = strings.ToValidUTF8(name[max(0, len(name)-maxName):], "")
+	}
+	return OddDir + "/" + hex.EncodeToString(sum[:16]) + "/" + cmp.Or(strings.Join(slices.DeleteFunc(parts, isNoName), "/"), "_")
 }
 
 // assignPaths takes the objects in the order of their keys. Of `a` and `a/b`, the first becomes odd, because the second may be one of many.

@@ -25,6 +25,8 @@ import (
 type Selection struct {
 	Objects int64
 	Size    storage.Bytes
+	// Odd has the files in OddDir, except those that only mark a directory.
+	Odd []string
 
 	repo  restic.Repository
 	id    string
@@ -52,6 +54,9 @@ func Select(ctx context.Context, repo restic.Repository, b backup.Backup, name, 
 			isOdd := r.File != ""
 			s.Objects, s.Size, s.roots[isOdd] = s.Objects+1, s.Size+storage.Bytes(r.Size), commonRoot(s.roots[isOdd], r.path())
 			s.files[r.path()], err = records.put(r)
+			if isOdd && (r.Size > 0 || !strings.HasSuffix(r.Key, "/")) {
+				s.Odd = append(s.Odd, r.File)
+			}
 		}
 		return err
 	})

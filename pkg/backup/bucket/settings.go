@@ -126,10 +126,10 @@ func (s Settings) Held() (names []s3.Setting) {
 }
 
 // HeldDocuments returns the texts of Held, by their names.
-func (s Settings) HeldDocuments() map[string]string {
+func (s Settings) HeldDocuments(bucket string) map[string]string {
 	documents := map[string]string{}
 	for _, name := range s.Held() {
-		documents[string(name)] = s.Documents[name]
+		documents[string(name)] = s.documentFor(bucket, name)
 	}
 	return documents
 }
@@ -180,16 +180,21 @@ func namesUsers(principal any) bool {
 	return false
 }
 
+// documentFor makes a policy name the bucket that gets it.
+func (s Settings) documentFor(bucket string, name s3.Setting) string {
+	if name != s3.Policy {
+		return s.Documents[name]
+	}
+	resource := regexp.MustCompile(`(arn:aws:s3:[^:"]*:[^:"]*:)` + regexp.QuoteMeta(strings.ToValidUTF8(s.Bucket, "")) + `(["/]|\\/)`)
+	return resource.ReplaceAllString(s.Documents[name], "${1}"+bucket+"${2}")
+}
+
 // Apply gives a bucket the settings that it lacks. It leaves out those of Held unless they are confirmed.
 func (s Settings) Apply(ctx context.Context, c s3.Client, isConfirmed bool) (err error) {
 	for _, name := range restorable() {
-		document := s.Documents[name]
+		document := s.documentFor(c.Bucket, name)
 		if document == "" || !isConfirmed && slices.Contains(s.Held(), name) {
 			continue
-		}
-		if name == s3.Policy {
-			document = regexp.MustCompile(`(arn:aws:s3:[^:"]*:[^:"]*:)`+regexp.QuoteMeta(strings.ToValidUTF8(s.Bucket, ""))+`(["/]|\\/)`).
-				ReplaceAllString(document, "${1}"+c.Bucket+"${2}")
 		}
 		present, failed := c.Setting(ctx, name)
 		if failed == nil && present == "" {

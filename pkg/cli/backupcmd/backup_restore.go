@@ -144,7 +144,7 @@ func printRestored(cmd *cobra.Command, w io.Writer, results []backupapi.Restored
 		case r.Skipped && r.Bucket != nil && len(r.Bucket.Rules) > 0 && dryRun:
 			fmt.Fprintf(w, "+ the rules that %s lacks, from %s (dry run: nothing was restored)\n", what, from)
 		case r.Skipped && r.Bucket != nil && len(r.Bucket.Rules) > 0:
-			fmt.Fprintf(w, "restored the rules that %s lacked, from %s\n", what, from)
+			fmt.Fprintf(w, "%s has the rules of %s, except where it had its own\n", what, from)
 		case r.Skipped:
 			fmt.Fprintf(w, "%s exists, and was left unchanged\n", what)
 		case dryRun:

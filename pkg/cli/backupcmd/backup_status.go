@@ -144,6 +144,9 @@ func PrintBackups(w io.Writer, s *statusapi.Status) {
 	slices.SortStableFunc(list, func(a, b statusapi.Protected) int { return a.LastBackup.Compare(b.LastBackup) })
 	label := "backups:"
 	for _, p := range list[:min(len(list), maxProtectedLines)] {
+		if p.Bucket != "" {
+			p.Volume = "bucket " + p.Volume
+		}
 		fmt.Fprintf(w, "%-9s %s to %s: %s; last backup %s, last test %s\n",
 			label, p.Volume, p.Target, protectedState(p), agoOrNever(p.LastBackup), agoOrNever(p.LastTest))
 		label = ""

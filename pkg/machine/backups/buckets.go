@@ -47,6 +47,11 @@ func (m *machine) findBucket(ctx context.Context, name string) (found protectabl
 	return found, err
 }
 
+// hasCounted reports whether the gateway had a bucket when it last responded.
+func (m *machine) hasCounted(name string) bool {
+	return slices.ContainsFunc(m.Gateway().Buckets(), func(b s3.Bucket) bool { return b.Name == name })
+}
+
 // requireBucketFormat is called before a bucket gets its first state.
 func (m *machine) requireBucketFormat(ctx context.Context) error {
 	if m.RequireFormat == nil {
@@ -118,7 +123,7 @@ func (x scheduler) tendBucket(ctx context.Context, v volumeState) error {
 func BucketsWithoutBackup(all []s3.Bucket, rows []statusapi.Protected) (names []string) {
 	saved := map[string]bool{}
 	for _, p := range rows {
-		saved[p.Lineage] = saved[p.Lineage] || p.Type == backup.TypeBucket && !p.LastBackup.IsZero()
+		saved[p.Lineage] = saved[p.Lineage] || p.Bucket != "" && (!p.LastBackup.IsZero() || !p.EarlierBackup.IsZero())
 	}
 	for _, b := range all {
 		if !saved[b.Lineage] {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
@@ -40,6 +41,10 @@ func (x saver) runByHand(ctx context.Context, request backupapi.RunRequest) (sav
 		})
 		more, moved, failed := x.runTo(ctx, request, name, group)
 		saved, volumes, err = append(saved, more...), append(volumes, moved...), errors.Join(err, failed)
+	}
+	if len(saved) == 1 && request.Type == "" && saved[0].Volume.Type != backup.TypeBucket && x.hasCounted(request.Volume) {
+		saved[0].Warnings = append(saved[0].Warnings, "a bucket has the same name, and is backed up by `"+
+			x.Command("backup", "run", request.Volume, "--type", "bucket")+"`")
 	}
 	return saved, err
 }
@@ -89,8 +94,8 @@ func (x saver) volumesToRun(ctx context.Context, request backupapi.RunRequest) (
 		return list, err
 	}
 	r, err := x.findProtectable(ctx, request.Volume, request.Type)
-	if errors.Is(err, fault.NotFound) && request.Type == "" && x.Gateway().IsOn() && s3.CheckBucketName(request.Volume) == nil {
-		if bucket, failed := x.findBucket(ctx, request.Volume); !errors.Is(failed, fault.NotFound) {
+	if errors.Is(err, fault.NotFound) && request.Type == "" && s3.CheckBucketName(request.Volume) == nil {
+		if bucket, failed := x.findBucket(ctx, request.Volume); failed == nil || x.hasCounted(request.Volume) {
 			r, err = bucket, failed
 		}
 	}

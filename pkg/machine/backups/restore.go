@@ -71,6 +71,8 @@ func (x restorer) restoreOne(
 		}
 		result.Warnings = b.Limits(version)
 		switch {
+		case request.Into != "" && b.Volume.Type == backup.TypeBucket:
+			err = x.restoreObjectFiles(ctx, repo, request, &result)
 		case request.Into != "":
 			result.Path, err = restorePath(ctx, repo, b.Backup, request)
 		case b.Volume.Type == backup.TypeBucket:

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/bucket"
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
@@ -109,7 +110,7 @@ func (r *bucketRestore) run(ctx context.Context, name string) (err error) {
 		return r.applyHeld(ctx)
 	case r.request.Name != "":
 		return fault.Advise(fault.New(fault.Exists, "bucket %s exists, and a restore overwrites nothing", name), "other-name",
-			": choose another name with --as, or add only its missing objects with --path /")
+			": choose another name with --as%s", map[bool]string{true: ", or add its missing objects with --path /"}[r.request.As == ""])
 	}
 	r.result.Skipped, r.result.Warnings = true, nil
 	return nil
@@ -178,6 +179,10 @@ func (r *bucketRestore) fill(ctx context.Context, selection *bucket.Selection) e
 			r.say("%s: %s", r.bucket.Name, p)
 		}
 	})
+	if r.result.Bucket.Existing > 0 && r.state.Restoring == nil {
+		r.result.Warnings = append(r.result.Warnings, "the backup's version of an existing object can only be restored into a new bucket, "+
+			"or as a file")
+	}
 	return err
 }
 
@@ -262,7 +267,7 @@ func (r *bucketRestore) applySettings(ctx context.Context) error {
 
 func (r *bucketRestore) applyHeld(ctx context.Context) error {
 	err := r.loadSettings(ctx)
-	r.result.Skipped, r.result.Warnings, r.result.Bucket.Rules = true, nil, r.settings.HeldDocuments()
+	r.result.Skipped, r.result.Warnings, r.result.Bucket.Rules = true, nil, r.settings.HeldDocuments(r.bucket.Name)
 	if err != nil || r.request.DryRun {
 		return err
 	}
@@ -356,7 +361,7 @@ func (r *bucketRestore) describe(owner s3.User, isNew bool) {
 	case isNew:
 		warn("user %s has the keys of the backup, which may have been revoked since: %q. `%s` replaces them", owner.Name, shown.Keys, rotate)
 	}
-	shown.Rules = r.settings.HeldDocuments()
+	shown.Rules = r.settings.HeldDocuments(r.bucket.Name)
 	if held := r.settings.DescribeHeld(); held != "" && !r.request.BucketRules {
 		words := []string{"backup", "restore", r.result.From.Volume.Name, "--type", "bucket", "--id", r.result.From.ShortID()}
 		if r.request.As != "" {
@@ -365,4 +370,24 @@ func (r *bucketRestore) describe(owner s3.User, isNew bool) {
 		warn("the bucket had %s, which can publish or delete objects, and come back only with `%s`; its --dry-run shows them", held,
 			r.Command(append(words, "--bucket-rules")...))
 	}
+}
+
+// restoreObjectFiles restores a key or a prefix into a directory. An object whose key is no path has its file elsewhere in the backup.
+func (x restorer) restoreObjectFiles(
+	ctx context.Context, repo restic.Repository, request backupapi.RestoreRequest, result *backupapi.Restored,
+) error {
+	selection, err := bucket.Select(ctx, repo, result.From.Backup, request.Path, x.DataDir)
+	if err == nil {
+		selection.Close()
+		if odd := selection.Odd; len(odd) == 1 && selection.Objects == 1 {
+			request.Path = odd[0]
+		} else if len(odd) > 0 && strings.Trim(request.Path, "/") != "" {
+			result.Warnings = append(result.Warnings, fmt.Sprintf("this leaves out %s with a key that is no valid path: restore into a bucket, "+
+				"or restore such a path as %q", plural.Count(len(odd), "object"), odd[0]))
+		}
+	} else if !errors.Is(err, backup.ErrNoPath) { // the path may be a directory in bucket.OddDir
+		return err
+	}
+	result.Path, err = restorePath(ctx, repo, result.From.Backup, request)
+	return err
 }

@@ -35,8 +35,10 @@ func BenchmarkBucketBackup(b *testing.B) {
 			b.ReportMetric(first/peer, "first/rclone+restic")
 			b.ReportMetric(first, "first-s")
 			b.ReportMetric(second, "second-s")
-			b.ReportMetric(timed(func() { bed.must(b, "backup", "restore", "bench", "--as", "copy") }), "restore-s")
 			b.ReportMetric(peakMemory(b, bed), "MiB")
+			if c.objects <= 10_000 {
+				b.ReportMetric(timed(func() { bed.must(b, "backup", "restore", "bench", "--as", "copy") }), "restore-s")
+			}
 		})
 	}
 }

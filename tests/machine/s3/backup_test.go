@@ -235,6 +235,7 @@ func (f *fire) change(t *testing.T) {
 	}
 	f.wantOutput(t, "/dir/file", "backup", "files", "photos", "dir")
 	f.wantOutput(t, "/many/0002", "backup", "find", "photos", "0002")
+	f.wantOutput(t, "odd-keys", "backup", "find", "photos", "a//b")
 }
 
 // killWhen kills the supervisor during a command, and starts it again.
@@ -288,6 +289,12 @@ func (f *fire) restoreParts(t *testing.T) {
 	c := f.user.client()
 	f.refused(t, "overwrites nothing", "backup", "restore", "photos")
 	f.refused(t, "no such path", "backup", "restore", "photos", "--path", "nothing")
+	into := t.TempDir()
+	f.wantOutput(t, "leaves out 1 object", "backup", "restore", "photos", "--path", "a/", "--into", into)
+	f.must(t, "backup", "restore", "photos", "--path", "a//b", "--into", into)
+	if data, err := os.ReadFile(filepath.Join(into, "b")); string(data) != "data of a//b" {
+		t.Errorf("the file has %q: %v", data, err)
+	}
 	put(t, c, new("photos"), "a/b", "newer")
 	for _, key := range []string{"a//b", "video.mp4"} {
 		_, err := c.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("photos"), Key: &key})

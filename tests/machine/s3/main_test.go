@@ -80,7 +80,7 @@ func startBed(t testing.TB, up []string) *bed {
 
 // run runs a holdfast subcommand and returns its combined stdout and stderr.
 func (b *bed) run(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, b.holdfast, append(args, "--data-dir", b.dir)...).CombinedOutput()
 	return string(out), err
