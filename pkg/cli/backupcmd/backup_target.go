@@ -183,7 +183,8 @@ func printBackupSheet(w io.Writer, t backupapi.Added) {
 	fmt.Fprintf(w, "Keep this sheet away from the cluster's machines. Without the password, the backups cannot be read.\n\n"+
 		"  location   %s\n  password   %s\n\n"+
 		"To restore everything on a new machine, put the password into a file, and run:\n\n"+
-		"  holdfast up   # with --s3 if you had buckets\n  holdfast backup target add %s %s --password-file FILE\n  holdfast backup restore --all\n\n"+
+		"  holdfast up   # with --s3 if you had buckets\n"+
+		"  holdfast backup target add %s %s --password-file FILE\n  holdfast backup restore --all\n\n"+
 		"Without Holdfast: restic -r %[4]s snapshots\n\n", t.Location, t.Password, shell.Quote(t.Name), shell.Quote(t.Location))
 }
 
