@@ -67,7 +67,10 @@ func TestBackupsWithOptionsAndCommands(t *testing.T) {
 	m.withToken("volume", "delete", "data")
 	m.prints("set them again", "backup", "restore", "data")
 	m.prints("gets no schedule", "backup", "restore", "data", "--as", "copy")
-	m.awaitBackups("the restored rule", 1, func(p statusapi.Protected) bool {
+	m.awaitBackups("the restored rule", 2, func(p statusapi.Protected) bool {
+		if p.Target == "drawer" { // it has only the backup of the deleted volume
+			return p.LastBackup.IsZero() && !p.EarlierBackup.IsZero()
+		}
 		o := p.Options
 		return isTested(p) && p.Target == "nas" && o != nil && o.At == "02:30" && o.BandwidthLimit == 1<<20 && o.CommandsOn == "" &&
 			slices.Equal(o.Exclude, []string{"/cache", "*.tmp"})
