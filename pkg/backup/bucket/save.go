@@ -306,11 +306,13 @@ func (s *saver) write(ctx context.Context) (err error) {
 	for isComplete := false; !isComplete && err == nil; {
 		err = shown.show(ctx, func() (summary restic.Summary, err error) {
 			from := restic.Source{Dir: s.Dir, Name: backup.DataDir, Parent: s.Parent, IgnoreInodes: true}
+			s.mu.Lock()
 			if !slices.ContainsFunc(s.objects, func(o *object) bool { return o.state == wanted }) {
-				from.Also = []string{SettingsFile, ListFile}
-				if err := s.writeList(); err != nil {
-					return summary, fmt.Errorf("write the list of objects: %w", err)
-				}
+				from.Also, err = []string{SettingsFile, ListFile}, s.writeList()
+			}
+			s.mu.Unlock()
+			if err != nil {
+				return summary, fmt.Errorf("write the list of objects: %w", err)
 			}
 			before := s.copies.Load()
 			if summary, err = s.Write(ctx, from); errors.Is(err, restic.ErrUnreadable) && s.Parent != "" {
@@ -327,7 +329,7 @@ func (s *saver) write(ctx context.Context) (err error) {
 	return err
 }
 
-// writeList also renews the time of SettingsFile, so that restic counts only objects as unchanged.
+// writeList needs mu. It also renews the time of SettingsFile, so that restic counts only objects as unchanged.
 func (s *saver) writeList() error {
 	file, err := os.OpenFile(filepath.Join(s.Dir, ListFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
