@@ -30,7 +30,6 @@ type Produced struct {
 	Files, Unchanged int64
 	Size             storage.Bytes
 	ReadAll          string
-	Warnings         []string
 	// Samples has the first bytes of a few files as the source has them, by their paths below DataDir.
 	Samples map[string][]byte
 }
@@ -55,7 +54,7 @@ func (s *saver) produce(ctx context.Context) error {
 	}
 	made, err := s.Producer(ctx, p)
 	r.Files, r.Unchanged, r.Size, r.ReadAll, r.Empty = made.Files, made.Unchanged, made.Size, cmp.Or(r.ReadAll, made.ReadAll), made.Files == 0
-	r.FileCount, r.FileBytes, r.Warnings = &made.Files, &made.Size, made.Warnings
+	r.FileCount, r.FileBytes = &made.Files, &made.Size
 	for name, head := range made.Samples {
 		h := sha256.New()
 		h.Write(head)

@@ -257,12 +257,18 @@ func (p phantom) List(_ context.Context, each func(s3.Object)) error {
 	return nil
 }
 
-func TestBackupWarnsOfAListedObjectThatIsMissing(t *testing.T) {
+func TestBackupFailsIfAListedObjectIsMissing(t *testing.T) {
 	withStages(t, func(t *testing.T, b *bed) {
 		source := Source{Objects: phantom{b.memory}, Dir: t.TempDir(), Spool: b.spool}
-		saved, err := backup.Save(t.Context(), b.repo, backup.Request{Producer: source.Save, Backup: backup.Backup{Time: time.Now()}})
-		if err != nil || len(saved.Warnings) != 1 || !saved.Empty {
-			t.Errorf("%+v: %v", saved, err)
+		request := backup.Request{Producer: source.Save, Backup: backup.Backup{Time: time.Now()}}
+		_, err := backup.Save(t.Context(), b.repo, request)
+		if list, _ := backup.List(t.Context(), b.repo); !errors.Is(err, fault.Precondition) || len(list) > 0 {
+			t.Errorf("%d backups after: %v", len(list), err)
+		}
+		source.Dir, request.Backup.Volume.Options.Exclude = t.TempDir(), []string{"/lost"}
+		request.Producer = source.Save
+		if _, err := backup.Save(t.Context(), b.repo, request); err != nil {
+			t.Errorf("with the key excluded: %v", err)
 		}
 	})
 }

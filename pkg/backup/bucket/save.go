@@ -73,7 +73,7 @@ type saver struct {
 	shelf   *shelf
 	// sampled has the keys whose first bytes are wanted for a test.
 	sampled map[string]bool
-	copies  atomic.Int64 // that have begun
+	copies  atomic.Int64 // that have started
 
 	mu      sync.Mutex // for samples, and for the objects while restic runs
 	samples map[string][]byte
@@ -105,7 +105,7 @@ func (source Source) Save(ctx context.Context, p backup.Production) (made backup
 		err = s.write(ctx)
 	}
 	if err == nil {
-		made.Warnings, err = s.confirmDeletions(ctx)
+		err = s.confirmDeletions(ctx)
 	}
 	for _, o := range s.objects {
 		if o.state == stored {
@@ -119,23 +119,24 @@ func (source Source) Save(ctx context.Context, p backup.Production) (made backup
 	return made, err
 }
 
-// confirmDeletions warns of objects that could not be found although the bucket still lists them.
-func (s *saver) confirmDeletions(ctx context.Context) (warnings []string, err error) {
+// confirmDeletions fails if the bucket still lists an object that could not be found. Such an object is lost, and a good backup without it
+// would let the older backups expire that have it.
+func (s *saver) confirmDeletions(ctx context.Context) error {
 	if !slices.ContainsFunc(s.objects, func(o *object) bool { return o.state == gone }) {
-		return nil, nil
+		return nil
 	}
 	var lost []string
-	err = s.Objects.List(ctx, func(listed s3.Object) {
+	err := s.Objects.List(ctx, func(listed s3.Object) {
 		i, found := find(s.objects, listed.Key)
 		if found && s.objects[i].state == gone && listed.Modified.UnixNano() <= s.objects[i].modified {
 			lost = append(lost, listed.Key)
 		}
 	})
-	if len(lost) > 0 {
-		warnings = []string{fmt.Sprintf("the backup lacks %s that the gateway lists but cannot find, such as %q",
-			plural.Count(len(lost), "object"), lost[0])}
+	if err != nil || len(lost) == 0 {
+		return err
 	}
-	return warnings, err
+	return fault.New(fault.Precondition, "the gateway lists %s that it cannot find, such as %q: upload each one again, for example "+
+		"from an earlier backup, or exclude its key from the backups", plural.Count(len(lost), "object"), lost[0])
 }
 
 func (s *saver) dataDir() string { return filepath.Join(s.Dir, backup.DataDir) }
@@ -199,7 +200,7 @@ func (s *saver) refresh(ctx context.Context, o *object) error {
 	switch {
 	case err == nil && now.ETag == o.etag && now.Size == o.size:
 		return s.remember(o, now)
-	case err == nil || errors.Is(err, fault.NotFound): // the response cannot tell a deleted object from a deleted bucket
+	case err == nil || errors.Is(err, fault.NotFound): // the response is the same for a deleted object and a deleted bucket
 		o.renew()
 		return nil
 	}
@@ -294,7 +295,7 @@ func (s *saver) copy(ctx context.Context, o *object, to io.Writer) error {
 	return nil
 }
 
-// errMisread is returned if restic has stored a file that only stands for an unchanged object, or has skipped a changed one.
+// errMisread is returned if restic has stored the placeholder of an unchanged object, or has skipped a changed one.
 var errMisread = errors.New("restic has not recognised which objects are unchanged")
 
 // write runs restic until a snapshot has all objects and their list. Each snapshot is the parent of the next.
