@@ -18,7 +18,8 @@ var expecting = regexp.MustCompile(`^(Contains|HasPrefix|HasSuffix|refused|asser
 var composedPhrases = []string{
 	"and editor lacks the permission", "certificate signed by unknown authority", "holdfast disks list --node m2 --all",
 	"holds the bucket shop-", "host node-c into rack r1", "it was taken from this machine", "last backup a moment ago", "osd.3 is on m2",
-	"No such file", "shared to usb", "the size is right", "deletes 1 backup on target usb that",
+	"No such file", "shared to usb", "the size is right", "deletes 1 backup on target usb that", "back up volume short",
+	"volume data is empty",
 }
 
 // A system test sometimes needs a phrase to tell one refusal from another. This test reports a rewording at once, and not in a slow run.

@@ -140,7 +140,7 @@ func checkLaterVolumes(m *machine) {
 	m.awaitBackups("the first volume's backup", 2, isTested)
 	image := m.prints(`"image": "(\S+)"`, "volume", "show", "short", "-o", "json")[1]
 	m.must("sh", "-c", `rbd resize "$0" --size 0 --allow-shrink && rbd resize "$0" --size 64M`, "rbd/"+image)
-	m.refused("volume short", "backup", "run", "short")
+	m.refused("back up volume short", "backup", "run", "short")
 	m.withToken("volume", "delete", "short")
 	m.holdfast("volume", "create", "short", "--size", "64MiB")
 	m.holdfast(protect...)

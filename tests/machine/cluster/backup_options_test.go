@@ -154,7 +154,7 @@ func TestBackupsOnARESTServer(t *testing.T) {
 	m.refused("is append-only", "backup", "delete", first, "--token", m.prints(`--token (\S+)`, "backup", "delete", first, "--dry-run")[1])
 	m.awaitBackups("the backup that remains", 1, func(p statusapi.Protected) bool { return p.AppendOnly && !p.LastBackup.IsZero() })
 	m.must("rm", "/mnt/data/precious")
-	m.prints("is empty, although an earlier backup", "backup", "run", "data")
+	m.prints("volume data is empty, although an earlier backup", "backup", "run", "data")
 	m.holdfast("backup", "test", "--full")
 	m.holdfast("backup", "restore", "data", "--id", first, "--as", "copy")
 	m.must("test", "-e", m.mount("copy", "")+"/precious")

@@ -21,6 +21,7 @@ func BenchmarkBucketBackup(b *testing.B) {
 	for _, c := range []struct{ objects, size int }{{10_000, 32 << 10}, {100_000, 1 << 10}, {16, 64 << 20}} {
 		b.Run(fmt.Sprintf("%d objects of %d KiB", c.objects, c.size>>10), func(b *testing.B) {
 			bed := newBackupBed(b)
+			bed.timeout = time.Hour
 			u, dir := bed.newUser(b, "bench"), b.TempDir()
 			bed.must(b, "bucket", "create", "bench")
 			bed.must(b, "backup", "target", "add", "disk", filepath.Join(dir, "holdfast"))

@@ -32,6 +32,7 @@ func missing(t testing.TB, why string) {
 type bed struct {
 	dir, holdfast string
 	user          user
+	timeout       time.Duration // of each command
 }
 
 // user is what `holdfast bucket user create -o json` prints.
@@ -68,7 +69,7 @@ func startBed(t testing.TB, up []string) *bed {
 	if _, err := os.Stat(holdfast); err != nil {
 		missing(t, "needs "+holdfast+": run `make build`")
 	}
-	b := &bed{dir: dir, holdfast: holdfast}
+	b := &bed{dir: dir, holdfast: holdfast, timeout: 5 * time.Minute}
 	t.Cleanup(func() {
 		if out, err := b.run("down", "--wipe", "--yes", "--force"); err != nil {
 			t.Errorf("%v\n%s", err, out)
@@ -80,7 +81,7 @@ func startBed(t testing.TB, up []string) *bed {
 
 // run runs a holdfast subcommand and returns its combined stdout and stderr.
 func (b *bed) run(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), b.timeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, b.holdfast, append(args, "--data-dir", b.dir)...).CombinedOutput()
 	return string(out), err
