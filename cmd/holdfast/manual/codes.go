@@ -12,13 +12,15 @@ func healthCodes() string {
 	var b strings.Builder
 	fmt.Fprint(&b, "<!-- `make generate` writes this file from pkg/health/codes. -->\n\n# Health codes\n\n"+
 		"`holdfast status`, events, metrics and alerts all use these codes. `holdfast explain CODE` prints the same text without a cluster. "+
-		"DIR is the cluster's directory (`--data-dir`).\n\n"+
+		"DIR is the cluster's directory (`--data-dir`). After a fix, check that `holdfast status` no longer shows the code.\n\n"+
 		"For `ceph`, `rbd` and `rados`, see [where to run Ceph's commands](guides/troubleshooting.md#run-cephs-commands).\n")
 	for _, c := range codes.All() {
 		t, _ := codes.Explain(c)
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", c, t.Meaning)
 		for _, line := range [][2]string{{"Impact", t.Impact}, {"Diagnose", t.Diagnose}, {"Fix", t.Fix}, {"Verify", t.Verify}} {
-			fmt.Fprintf(&b, "- **%s:** %s\n", line[0], line[1])
+			if line[1] != fmt.Sprintf("`holdfast status` shows no %s.", c) { // the introduction has that
+				fmt.Fprintf(&b, "- **%s:** %s\n", line[0], line[1])
+			}
 		}
 		for _, kind := range codes.Kinds() {
 			if reason := codes.WhyNotReported(c, kind); reason != "" {

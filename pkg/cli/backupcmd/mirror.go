@@ -167,7 +167,7 @@ func mirrorUnlock() *cobra.Command {
 		Use: "unlock VOLUME|--all", Short: "Make the copies of encrypted volumes usable in this cluster",
 		Long: "An encrypted volume is mirrored as ciphertext. This command tests the other cluster's passphrase, and stores the volume's key " +
 			"under this cluster's. Without a flag, it asks for the passphrase. It is not needed if the other cluster has --send-keys.",
-		Example: "  holdfast mirror unlock --all\n  holdfast mirror unlock data --keys /root/office.keys",
+		Example: "  holdfast mirror unlock --all\n  holdfast mirror unlock data --keys /root/standby.keys",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			names, err := selectMirrors(cmd, args, func(m statusapi.Mirror) bool { return m.Locked })
 			if err != nil {

@@ -83,7 +83,7 @@ func mirrorInvite() *cobra.Command {
 		Use: "invite [PEER]", Short: "Let another cluster connect, and send its volumes to this one", Args: cobra.MaximumNArgs(1),
 		Long: "The command prints a token for `holdfast mirror connect`, which works once, within a day. PEER is this cluster's name for the " +
 			"other one; the default is \"peer\". This machine then listens on one TCP port, with mutual TLS.",
-		Example: "  holdfast mirror invite home --space 2TB\n  holdfast mirror invite home --address nas.example.org:7490",
+		Example: "  holdfast mirror invite main --space 2TB\n  holdfast mirror invite main --address nas.example.org:7490",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := readPeerRequest(cmd, cmp.Or(console.FirstArg(args), "peer"))
 			if err != nil {
@@ -110,7 +110,7 @@ func mirrorConnect() *cobra.Command {
 		Use: "connect PEER", Short: "Connect to a cluster that has invited this one", Args: cobra.ExactArgs(1),
 		Long: "The command asks for the token of `holdfast mirror invite`, or reads it from standard input. PEER is this cluster's name for " +
 			"the other one. This machine opens all connections, also for a failback, so it can be behind NAT.",
-		Example: "  holdfast mirror connect office\n  holdfast mirror connect office --bandwidth-limit 5MiB/s",
+		Example: "  holdfast mirror connect standby\n  holdfast mirror connect standby --bandwidth-limit 5MiB/s",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := readPeerRequest(cmd, args[0])
 			if err != nil {
@@ -139,7 +139,7 @@ func mirrorSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set PEER", Short: "Change a peer's space, rule, bandwidth limit or address", Args: cobra.ExactArgs(1),
 		Long:    "What the command does not name stays as it is. A rule that keeps less deletes the surplus snapshots of the copies.",
-		Example: "  holdfast mirror set home --space 4TB --keep daily=14,monthly=6",
+		Example: "  holdfast mirror set main --space 4TB --keep daily=14,monthly=6",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := readPeerRequest(cmd, args[0])
 			if err != nil {
@@ -174,7 +174,7 @@ func mirrorRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove PEER", Short: "Revoke a peer's key, and stop its mirrors", Args: cobra.ExactArgs(1),
 		Long:    "No volume is deleted, here or there. A copy stays until you delete it, or promote it with --force.",
-		Example: "  holdfast mirror remove office",
+		Example: "  holdfast mirror remove standby",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all, err := connect.CallSupervisor(cmd, mirrorapi.Remove, mirrorapi.PeerRequest{Name: args[0], DryRun: true})
 			if err != nil {

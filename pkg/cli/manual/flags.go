@@ -55,7 +55,18 @@ func flagsOf(set *pflag.FlagSet) []flag {
 func ownFlags(cmd *cobra.Command) []flag { return flagsOf(cmd.LocalFlags()) }
 
 // The reference describes a flag only once if this many commands share it: of the whole program, or below one of its commands.
-const minCommon, minShared = 9, 2
+const minCommon, minShared = 6, 2
+
+// programFlags returns the common flags of the whole program. Those that only one of its commands has, with its subcommands, stay there.
+func programFlags(root *cobra.Command) []flag {
+	groups := map[flag]int{}
+	for _, group := range root.Commands() {
+		for _, f := range append(commonFlags(group, 1, nil), ownFlags(group)...) {
+			groups[f]++
+		}
+	}
+	return slices.DeleteFunc(commonFlags(root, minCommon, nil), func(f flag) bool { return groups[f] == 1 })
+}
 
 // commonFlags returns the flags that several commands below root have with the same description, sorted by name. If one name has several
 // descriptions, only the most frequent one is returned.

@@ -13,7 +13,7 @@ import (
 func Markdown(root *cobra.Command, source string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<!-- `make generate` writes this file from %s. -->\n\n# Commands of %s\n\n%s.\n", source, root.Name(), root.Short)
-	common := commonFlags(root, minCommon, nil)
+	common := programFlags(root)
 	markdownBody(&b, root, described{})
 	if len(common) > 0 {
 		fmt.Fprint(&b, "\n**Common flags**, for the commands that list them\n")

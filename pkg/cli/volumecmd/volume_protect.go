@@ -27,7 +27,7 @@ func volumeProtect() *cobra.Command {
 		Example: "  holdfast volume protect data --snapshots hourly=24,daily=7,weekly=4 --backups daily=30,monthly=12 --to usb\n" +
 			"  holdfast volume protect data --at 02:30 --exclude /cache --exclude '*.tmp' --bandwidth-limit 5MiB/s\n" +
 			"  holdfast volume protect db --before 'pg_dumpall -U postgres -f /mnt/db/dump.sql'\n" +
-			"  holdfast volume protect data --snapshots quarter-hourly=8,daily=7 --mirror office\n" +
+			"  holdfast volume protect data --snapshots quarter-hourly=8,daily=7 --mirror standby\n" +
 			"  holdfast volume protect data --backups none",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: console.CompleteFirst(connect.CompleteVolumes),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
