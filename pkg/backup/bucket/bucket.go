@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 )
 
-// The files beside backup.DataDir.
+// The files next to backup.DataDir.
 const (
 	ListFile     = "objects.jsonl" // one record on each line, in the order of the keys
 	SettingsFile = "bucket.json"

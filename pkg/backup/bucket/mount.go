@@ -36,7 +36,7 @@ func mount(files fuse.RawFileSystem, dir string) (*fuse.Server, error) {
 	return server, nil
 }
 
-// unmount also ends the server if another process has copied the mount into its namespace.
+// unmount also stops the server if another process has copied the mount into its namespace.
 func unmount(dir string) error {
 	return unix.Unmount(dir, unix.MNT_DETACH|unix.MNT_FORCE|unix.UMOUNT_NOFOLLOW)
 }

@@ -74,8 +74,8 @@ type download struct {
 	offset uint64
 }
 
-// begin needs mu.
-func (d *downloads) begin(id uint64) {
+// launch needs mu.
+func (d *downloads) launch(id uint64) {
 	out, in := io.Pipe()
 	d.open[id] = &download{pipe: out}
 	d.running.Go(func() {
@@ -123,11 +123,11 @@ func (d *downloads) downloadOf(id uint64) *download {
 		return nil
 	}
 	if d.open[id] == nil {
-		d.begin(id)
+		d.launch(id)
 	}
 	for d.ahead = max(d.ahead, id); len(d.open) < readAhead && d.ahead+1 < uint64(len(d.nodes)); {
 		if d.ahead++; d.nodes[d.ahead].isWanted && d.nodes[d.ahead].size <= smallObject {
-			d.begin(d.ahead)
+			d.launch(d.ahead)
 		}
 	}
 	return d.open[id]

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// OddDir is the directory in backup.DataDir for the objects whose keys are no paths.
+// OddDir is the directory in backup.DataDir for the objects whose keys are not paths.
 const OddDir = ".holdfast-odd-keys"
 
 const maxName = 255

@@ -73,7 +73,7 @@ func Parameters(q s3.Quota) map[string]string {
 	return map[string]string{MaxSize: strconv.FormatInt(int64(q.Bytes), 10), MaxObjects: strconv.FormatInt(q.Objects, 10)}
 }
 
-// QuotaOf is the inverse of Parameters. A value that cannot be read is no limit.
+// QuotaOf is the inverse of Parameters. A value that cannot be parsed means unlimited.
 func QuotaOf(parameters map[string]string) (q s3.Quota) {
 	q.Bytes, _ = storage.ParseBytes(parameters[MaxSize])
 	q.Objects, _ = strconv.ParseInt(parameters[MaxObjects], 10, 64)
@@ -165,7 +165,7 @@ func isPublic(policy string) bool {
 	})
 }
 
-// userARN excludes arn:aws:iam:::root, which stands for all users.
+// userARN excludes arn:aws:iam:::root, which means all users.
 var userARN = regexp.MustCompile(`^arn:aws:iam::[^:*?]*:user/[^*?]+$`)
 
 func namesUsers(principal any) bool {

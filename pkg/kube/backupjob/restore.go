@@ -25,7 +25,7 @@ const maxNamed = 20
 // choose returns the one backup that a selector means. If several namespaces or machines have a volume of that name in the repository, it
 // prefers the given namespace, and otherwise does not guess.
 func choose(list []backup.Backup, s backup.Selector, namespace string, now time.Time) (backup.Backup, error) {
-	if s.Type == "" && s.ID == "" { // the operator asks for a bucket by its type
+	if s.Type == "" && s.ID == "" { // the operator requests a bucket by its type
 		list = slices.DeleteFunc(slices.Clone(list), func(b backup.Backup) bool { return b.Volume.Type == backup.TypeBucket })
 	}
 	byOrigin, names := map[string][]backup.Backup{}, map[string]bool{}

@@ -102,8 +102,8 @@ func (x saver) storeBucket(ctx context.Context, batch *backup.Batch, one *turn, 
 	})
 }
 
-// tendBucket forgets a deleted bucket, and reports a restore that has ended early.
-func (x scheduler) tendBucket(ctx context.Context, v volumeState) error {
+// checkBucket forgets a deleted bucket, and reports an interrupted restore.
+func (x scheduler) checkBucket(ctx context.Context, v volumeState) error {
 	isListed := slices.ContainsFunc(x.Gateway().Buckets(), func(b s3.Bucket) bool { return b.Name == v.Name && b.Lineage == v.ID })
 	mayBeGone := x.Gateway().IsOn() && !isListed
 	switch {

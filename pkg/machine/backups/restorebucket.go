@@ -129,12 +129,12 @@ func (m *machine) describeIncomplete(v volumeState) string {
 	if v.Restoring.Path != "" {
 		words = append(words, "--path", v.Restoring.Path)
 	}
-	return fmt.Sprintf("bucket %s is incomplete, because its restore has ended early: continue with `%s`, or with the ID of another "+
+	return fmt.Sprintf("bucket %s is incomplete, because its restore was interrupted: continue with `%s`, or with the ID of another "+
 		"backup. Otherwise delete the bucket, or accept it as it is with `%s`", v.Name, m.Command(words...),
 		m.Command("bucket", "protect", v.Name, "--backups", "RULE"))
 }
 
-// reportIncomplete records that a restore has ended early, or forgets it if it has left no bucket. The caller holds the bucket's lease.
+// reportIncomplete records an interrupted restore, or forgets it if no bucket exists. The caller holds the bucket's lease.
 func (x *access) reportIncomplete(ctx context.Context, name string) error {
 	found, unknown := x.findBucket(ctx, name)
 	return x.updateVolume(ctx, backup.TypeBucket, name, func(v *volumeState) error {
@@ -372,7 +372,7 @@ func (r *bucketRestore) describe(owner s3.User, isNew bool) {
 	}
 }
 
-// restoreObjectFiles restores a key or a prefix into a directory. An object whose key is no path has its file elsewhere in the backup.
+// restoreObjectFiles restores a key or a prefix into a directory. An object whose key is not a path has its file elsewhere in the backup.
 func (x restorer) restoreObjectFiles(
 	ctx context.Context, repo restic.Repository, request backupapi.RestoreRequest, result *backupapi.Restored,
 ) error {
@@ -382,7 +382,7 @@ func (x restorer) restoreObjectFiles(
 		if odd := selection.Odd; len(odd) == 1 && selection.Objects == 1 {
 			request.Path = odd[0]
 		} else if len(odd) > 0 && strings.Trim(request.Path, "/") != "" {
-			result.Warnings = append(result.Warnings, fmt.Sprintf("this leaves out %s with a key that is no valid path: restore into a bucket, "+
+			result.Warnings = append(result.Warnings, fmt.Sprintf("this leaves out %s whose key is not a valid path: restore into a bucket, "+
 				"or restore such a path as %q", plural.Count(len(odd), "object"), odd[0]))
 		}
 	} else if !errors.Is(err, backup.ErrNoPath) { // the path may be a directory in bucket.OddDir

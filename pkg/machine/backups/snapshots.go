@@ -29,7 +29,7 @@ func (x scheduler) tendVolumes(ctx context.Context, all view) error {
 
 func (x scheduler) tendVolume(ctx context.Context, all view, v volumeState) error {
 	if v.isBucket() {
-		return x.tendBucket(ctx, v)
+		return x.checkBucket(ctx, v)
 	}
 	if v.Restoring != nil {
 		return x.hold(ctx, v.key(), nil, func(ctx context.Context) error { return x.temporaries.undoRestore(ctx, v.Type, v.Name) })

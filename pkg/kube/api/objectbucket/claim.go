@@ -124,7 +124,7 @@ const Restoring = "holdfast.io/restoring"
 // RestoredBy is the annotation that names the VolumeRestore that has created a claim.
 const RestoredBy = "holdfast.io/restored-by"
 
-// RestoringSuffix ends the name of the Secret and the ConfigMap of such a claim, so that no application can use an incomplete bucket.
+// RestoringSuffix is added to the names of such a claim's Secret and ConfigMap, so that no application can use an incomplete bucket.
 const RestoringSuffix = "-holdfast-restoring"
 
 // HasAccess reports whether the Secret and the ConfigMap of AccessName have been written.

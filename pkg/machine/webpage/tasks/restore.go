@@ -56,7 +56,7 @@ func (m Machine) restoreFiles(ctx context.Context, o volumeops.Volumes, v csicli
 
 func (m Machine) checkNewVolume(ctx context.Context, a action) error {
 	_, err := withVolumes(m, func(o volumeops.Volumes) (any, error) { return nil, o.Client.CheckNameFree(ctx, "volume", "", a.Name) })
-	if a.IsRepeat && errors.Is(err, fault.Exists) { // the restore itself tells its own remains from another volume
+	if a.IsRepeat && errors.Is(err, fault.Exists) { // the restore itself distinguishes its partial volume from another one
 		return nil
 	}
 	return err
