@@ -2,10 +2,10 @@ package main
 
 import "slices"
 
-// Commands that build the programs which tests start.
+// Commands that build or install the programs which tests start.
 var (
 	buildKubernetes = tool("go run ./tests/kube/hfkube build")
-	buildVault      = tool("env GOFLAGS=-buildvcs=false CGO_ENABLED=0 go -C tests/harness/vault run .") // into Go's cache
+	installVault    = tool("tests/harness/vault/install.sh")
 	buildReleased   = test("-timeout 1h", "./tests/upgrade/holdfast/released")
 )
 

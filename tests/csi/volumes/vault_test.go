@@ -1,21 +1,31 @@
 package volumes
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
+	"fmt"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 	"github.com/hashicorp/vault/api"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
+	"github.com/holdfast-storage/holdfast/tests/harness/port"
 )
 
 // policy is the Vault policy that docs/reference/csi.md specifies for Holdfast.
@@ -23,7 +33,18 @@ const policy = `
 path "transit/encrypt/holdfast" { capabilities = ["update"] }
 path "transit/decrypt/holdfast" { capabilities = ["update"] }`
 
-// vault is a real Vault server (tests/harness/vault) that is dedicated to one test. It is unsealed and has the transit key "holdfast".
+// serverSettings takes the address, and the file with the certificate and its key.
+const serverSettings = `
+storage "inmem" {}
+listener "tcp" {
+  address       = %q
+  tls_cert_file = %[2]q
+  tls_key_file  = %[2]q
+}
+disable_mlock = true
+log_level     = "error"`
+
+// vault is a real Vault server that is dedicated to one test. It is unsealed and has the transit key "holdfast".
 type vault struct {
 	*api.Client
 	byToken, byAccount map[string]string // entries of a KMS config
@@ -33,23 +54,19 @@ type vault struct {
 func startVault(t *testing.T) *vault {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.Command("go", "run", ".") // built once: Go's cache keeps the program
-	cmd.Dir, cmd.Env = "../../harness/vault", append(os.Environ(), "GOFLAGS=-buildvcs=false", "CGO_ENABLED=0")
-	stdin, err := cmd.StdinPipe()
+	address, ca := port.Free(t), writeCertificate(t, dir)
+	settings := filepath.Join(dir, "vault.hcl")
+	must(t, os.WriteFile(settings, fmt.Appendf(nil, serverSettings, address, ca), 0o600))
+	program, err := command.System{}.Run(t.Context(), command.Cmd{Name: checkout.Path("tests/harness/vault/install.sh")})
 	must(t, err)
-	stdout, err := cmd.StdoutPipe()
-	must(t, err)
-	cmd.Stderr = os.Stderr
+	cmd := exec.Command(strings.TrimSpace(string(program.Stdout)), "server", "-config", settings)
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(t, cmd.Start())
-	v := &vault{stop: func() { _ = stdin.Close(); _ = cmd.Wait() }}
-	t.Cleanup(func() { v.stop() })
+	v := &vault{stop: func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }}
+	t.Cleanup(v.stop)
 
-	var at struct{ Address, Certificate string }
-	must(t, json.NewDecoder(stdout).Decode(&at))
-	ca := filepath.Join(dir, "ca.pem")
-	must(t, os.WriteFile(ca, []byte(at.Certificate), 0o600))
 	config := api.DefaultConfig()
-	config.Address = at.Address
+	config.Address = "https://" + address
 	must(t, config.ConfigureTLS(&api.TLSConfig{CACert: ca}))
 	v.Client, err = api.NewClient(config)
 	must(t, err)
@@ -61,6 +78,21 @@ func startVault(t *testing.T) *vault {
 	v.byToken = with(base, "tokenFile", v.token(t, dir))
 	v.byAccount = with(with(with(base, "role", "csi"), "authMount", "jwt"), "jwtFile", v.account(t, dir))
 	return v
+}
+
+// writeCertificate writes a self-signed certificate for 127.0.0.1 and its key into one file.
+func writeCertificate(t *testing.T, dir string) string {
+	t.Helper()
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	must(t, err)
+	path := filepath.Join(dir, "vault.pem")
+	must(t, os.WriteFile(path, slices.Concat(
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
+	), 0o600))
+	return path
 }
 
 func must(t *testing.T, err error) {
@@ -80,6 +112,12 @@ func (v *vault) do(t *testing.T, path string, data map[string]any) *api.Secret {
 
 func (v *vault) unseal(t *testing.T) {
 	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must(t, wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+		_, err := v.Sys().InitStatusWithContext(ctx)
+		return err == nil, nil
+	}))
 	created, err := v.Sys().InitWithContext(t.Context(), &api.InitRequest{SecretShares: 1, SecretThreshold: 1})
 	must(t, err)
 	_, err = v.Sys().UnsealWithContext(t.Context(), created.Keys[0])
