@@ -149,33 +149,80 @@ func TestCopyLargerThanCache(t *testing.T) {
 	want := describeTree(t, b.fs, b.root)
 	fatal(t, b.group.EnsureSnapshot(t.Context(), b.source, "s"))
 	removeEntries(t, b.fs, b.root)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	most := make(chan int, 1)
-	go func() { most <- mostCapsOfTarget(ctx, cluster, b.root) }()
 	b.wantCopy(t, want)
+}
+
+// Each cap costs the client and the MDS some kilobytes. libcephfs keeps the cap of a changed file until it has flushed the change, and
+// returns the others once a second. While files are created, the number of caps therefore depends on the machine's speed. So this test
+// counts the unflushed files meanwhile, and the caps afterwards, while a file of 1 TiB keeps the copy running.
+func TestCopyLargerThanCacheReturnsCaps(t *testing.T) {
+	tier.System(t)
+	const files, maxUnflushed, limit = 11000, 2100, 6100 // one sync interval, and the cache too
+	cluster := realceph.Need(t)
+	b := newCopyBench(t, cluster, cluster.Credentials, "csi")
+	for i := range files { // regular files, because the MDS itself changes the attributes of other types
+		writeFileAt(t, b.fs, fmt.Sprint(b.root, "/", i), 0, []byte("x"))
+	}
+	writeFileAt(t, b.fs, b.root+"/huge", 1<<40-2, []byte("x"))
+	fatal(t, b.group.EnsureSnapshot(t.Context(), b.source, "s"))
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	spec, progress, result := b.newSpec(t), &ceph.CopyProgress{}, make(chan error, 1)
+	fatal(t, b.fs.SyncFs())
+	before, unflushed := flushedCaps(t, cluster), int64(0)
+	go func() { result <- b.group.Copy(ctx, spec, progress) }()
+	fatal(t, wait.Until(ctx, 10*time.Millisecond, func() (bool, error) {
+		copied := progress.Files.Load() // first, so that a slow response cannot raise the difference
+		unflushed = max(unflushed, copied-(flushedCaps(t, cluster)-before))
+		return copied == files, nil
+	}))
+	t.Logf("up to %d new files were not flushed", unflushed)
+	if unflushed > maxUnflushed {
+		t.Errorf("that is more than %d", maxUnflushed)
+	}
+	counting, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	var caps int
+	err := wait.Until(counting, 200*time.Millisecond, func() (bool, error) {
+		caps = capsOfSession(t, cluster, spec.Name+"-target")
+		return caps <= limit, nil
+	})
+	t.Logf("the copier has the caps of %d new files", caps)
+	if err != nil {
+		t.Errorf("it keeps more than %d", limit)
+	}
 	stop()
-	if n := <-most; n == 0 || n > 8000 { // each one costs the client and the MDS some kilobytes
-		t.Errorf("the copier had the caps of up to %d new files", n)
+	if err := <-result; !errors.Is(err, context.Canceled) {
+		t.Errorf("the copy was not running any more: %v", err)
 	}
 }
 
-// mostCapsOfTarget watches the sessions of the copies in the group of a subvolume until ctx is done.
-func mostCapsOfTarget(ctx context.Context, cluster realceph.Cluster, root string) (most int) {
-	for wait.For(ctx, 200*time.Millisecond) {
-		var sessions []struct {
-			Caps     int                         `json:"num_caps"`
-			Metadata struct{ UUID, Root string } `json:"client_metadata"`
-		}
-		out, _ := cluster.TryTool("ceph", "tell", "mds.a", "session", "ls")
-		_ = json.Unmarshal([]byte(out), &sessions) // the result is 0 if that always fails
-		for _, s := range sessions {
-			if strings.HasSuffix(s.Metadata.UUID, "-target") && strings.HasPrefix(s.Metadata.Root, path.Dir(path.Dir(root))) {
-				most = max(most, s.Caps)
-			}
+// flushedCaps returns how many flushes of changed files the MDS has received.
+func flushedCaps(t *testing.T, cluster realceph.Cluster) int64 {
+	t.Helper()
+	var counters struct {
+		MDS struct {
+			Flushes int64 `json:"handle_client_caps_dirty"`
 		}
 	}
-	return most
+	fatal(t, json.Unmarshal([]byte(cluster.Tool(t, "ceph", "tell", "mds.a", "perf", "dump", "mds")), &counters))
+	return counters.MDS.Flushes
+}
+
+func capsOfSession(t *testing.T, cluster realceph.Cluster, name string) int {
+	t.Helper()
+	var sessions []struct {
+		Caps     int                   `json:"num_caps"`
+		Metadata struct{ UUID string } `json:"client_metadata"`
+	}
+	fatal(t, json.Unmarshal([]byte(cluster.Tool(t, "ceph", "tell", "mds.a", "session", "ls")), &sessions))
+	for _, s := range sessions {
+		if s.Metadata.UUID == name {
+			return s.Caps
+		}
+	}
+	t.Fatalf("the MDS has no session %s", name)
+	return 0
 }
 
 func TestCopyHasUnflushedWrites(t *testing.T) {
