@@ -157,20 +157,25 @@ func (g *grow) Do(ctx context.Context) error {
 	}
 	// A PG that keeps all its copies on the old host is complete before it has moved.
 	isPlaced := func(s pgstate.State) bool { return s.Complete() && s.Settled() }
-	if err := (&set{cluster: g.cluster, heartbeat: g.heartbeat}).awaitPools(ctx, awaited, isPlaced); err != nil {
+	all := &set{cluster: g.cluster, heartbeat: g.heartbeat}
+	if err := all.awaitPools(ctx, awaited, isPlaced); err != nil {
 		return err
 	}
+	var peering []string
 	for _, pool := range g.Pools {
 		step := g.stepFor(pool)
 		_, last := step.options()
 		if err := step.apply(ctx, last); err != nil {
 			return err
 		}
+		if len(last) > 0 {
+			peering = append(peering, pool.Name)
+		}
 		if err := step.recordCopies(ctx, step.targetRecord()); err != nil {
 			return err
 		}
 	}
-	return nil
+	return all.awaitPeering(ctx, peering...)
 }
 
 // setWeights sets all weights with one new CRUSH map.

@@ -74,7 +74,9 @@ func (f *joinedCeph) run(t *testing.T, s plan.Step) {
 			}
 			return nil
 		}
-		_ = step.Do(t.Context())
+		if step.Do(t.Context()) == nil && f.peers > 0 {
+			t.Error("the step has finished while PGs peer")
+		}
 		f.fail = nil
 		if w := worldOf(t, f.fakeCeph); w.state("vms").Size == 1 && len(w.cluster().Weightless()) < 2 {
 			t.Fatal("a new OSD has a weight while the pool has one copy")

@@ -80,6 +80,7 @@ type fakeCeph struct {
 	others int  // polls during which other pools are copied first
 	mute   int  // polls, after the first, to which the manager does not respond
 	looks  int
+	peers  int // polls until the PGs are active again after a change of min_size
 }
 
 func newFake(t *testing.T, weights ...string) *fakeCeph {
@@ -113,6 +114,9 @@ func (f *fakeCeph) Mon(_ context.Context, cmd map[string]any, input []byte) ([]b
 		if cmd["var"] == "crush_rule" {
 			rule := slices.IndexFunc(f.crush.Rules, func(r *crush.Rule) bool { return r != nil && r.Name == cmd["val"] })
 			return nil, f.set(cmd["pool"].(string), "crush_rule", strconv.Itoa(rule))
+		}
+		if cmd["var"] == "min_size" {
+			f.peers = 1
 		}
 		return nil, f.set(cmd["pool"].(string), cmd["var"].(string), cmd["val"].(string))
 	case "osd dump":
@@ -189,6 +193,9 @@ func (f *fakeCeph) Mgr(_ context.Context, cmd map[string]any, _ []byte) ([]byte,
 		if f.stuck {
 			state = "active+undersized+degraded+remapped+backfill_toofull"
 		}
+	}
+	if f.peers > 0 {
+		state, f.peers = "peering", f.peers-1
 	}
 	// clients write and delete
 	return json.Marshal(map[string]any{

@@ -75,6 +75,9 @@ func TestAClusterThatGrewGetsItsCopies(t *testing.T) {
 				t.Errorf("writes wait for copies: %v", vms)
 			}
 			if err == nil {
+				if f.peers > 0 {
+					t.Error("the step has finished while PGs peer")
+				}
 				if err := step.Verify(t.Context()); err != nil {
 					t.Error(err)
 				}

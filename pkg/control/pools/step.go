@@ -256,7 +256,18 @@ func (s *set) Do(ctx context.Context) error {
 	if err := s.awaitCopies(ctx); err != nil {
 		return err
 	}
-	return s.apply(ctx, last)
+	if err := s.apply(ctx, last); err != nil {
+		return err
+	}
+	return s.awaitPeering(ctx, s.Name)
+}
+
+// awaitPeering waits until the pools serve requests again. A new min_size makes all PGs peer (PastIntervals::is_new_interval).
+func (s *set) awaitPeering(ctx context.Context, pools ...string) error {
+	if len(pools) == 0 {
+		return nil
+	}
+	return s.awaitPools(ctx, pools, pgstate.State.Serving)
 }
 
 // waitWithMinSize sets the min_size that applies while the pool waits for new copies. This is needed because the monitors change min_size

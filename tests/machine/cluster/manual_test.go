@@ -21,7 +21,7 @@ func TestTheTutorial(t *testing.T) {
 	if len(commands) < 10 {
 		t.Fatalf("found only %d commands", len(commands))
 	}
-	output := ""
+	output, status := "", ""
 	for _, c := range commands {
 		m, args := l.m(int(c[1][0]-'0')), strings.Fields(c[2])
 		if i := slices.Index(args, "DISK"); i >= 0 {
@@ -29,6 +29,9 @@ func TestTheTutorial(t *testing.T) {
 		}
 		stdout, stderr, err := m.runInput(output, args...)
 		output = stdout
+		if args[1] == "status" {
+			status = stdout
+		}
 		if err != nil {
 			t.Fatalf("%s: %v\n%s%s", c[0], err, stdout, stderr)
 		}
@@ -36,7 +39,7 @@ func TestTheTutorial(t *testing.T) {
 	}
 	const promised = "machines: 3, and 1 may fail"
 	l.m(3).awaitSettled(3, 3, 1)
-	if !strings.Contains(string(page), promised) || !strings.Contains(l.m(3).holdfast("status"), promised) {
+	if !strings.Contains(string(page), promised) || !strings.Contains(status, promised) {
 		t.Errorf("the page and the status do not both say %q", promised)
 	}
 }
