@@ -116,6 +116,11 @@ func (b *Backend) Plan(ctx context.Context, site clustermap.Site, r *record.Reco
 	r.PoolID = fs.ID
 	if r.Origin == nil { // a copy stays in its source's group
 		r.Group = site.Entry.SubvolumeGroup
+		// Ceph would create a group of the same name in this file system, without the quota and the pool of the intended one.
+		if own := site.Entry.Filesystems; len(own) > 0 && !slices.Contains(own, fs.Name) {
+			return fault.New(fault.Invalid, "parameter \"fsName\": clusterID %s names subvolume group %s of file system %s, not of %s: "+
+				"set fsName to %[3]s", site.Entry.ID, r.Group, strings.Join(own, " or "), fs.Name)
+		}
 	}
 	described := volumeid.Context{
 		ClusterID: string(site.Entry.ID), Name: r.Name, Filesystem: fs.Name, Mounter: r.Parameters["mounter"],

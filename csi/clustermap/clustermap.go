@@ -33,8 +33,9 @@ const DefaultSubvolumeGroup = "csi"
 type Cluster struct {
 	ID             storage.ClusterID
 	Monitors       []string
-	RadosNamespace string // for RBD images; empty: the pool's default namespace
-	SubvolumeGroup string // for CephFS subvolumes; never empty
+	RadosNamespace string   // for RBD images; empty: the pool's default namespace
+	SubvolumeGroup string   // for CephFS subvolumes; never empty
+	Filesystems    []string // the file systems that have SubvolumeGroup; empty: it is created in any of them
 	CephCSI        CephCSI
 	WhenNamed      bool // the cluster is used only if the parameters name it, never by default
 	// ReadLocations has the CRUSH locations of the nodes that read from the nearest copy, in the kernel's form: "host:n1|zone:a".
@@ -98,8 +99,9 @@ type entry struct {
 		RadosNamespace string `json:"radosNamespace"`
 	} `json:"rbd"`
 	CephFS struct {
-		SubvolumeGroup string `json:"subvolumeGroup"`
-		RadosNamespace string `json:"radosNamespace"`
+		SubvolumeGroup string   `json:"subvolumeGroup"`
+		Filesystems    []string `json:"fsNames"` // a Holdfast extension
+		RadosNamespace string   `json:"radosNamespace"`
 	} `json:"cephFS"`
 	CephCSI struct {
 		ClusterIDs []string `json:"clusterIDs"`
@@ -132,7 +134,7 @@ func Parse(data []byte) ([]Cluster, error) {
 		seen[e.ClusterID] = true
 		c := Cluster{
 			ID: storage.ClusterID(e.ClusterID), Monitors: e.Monitors,
-			RadosNamespace: e.RBD.RadosNamespace, SubvolumeGroup: e.CephFS.SubvolumeGroup,
+			RadosNamespace: e.RBD.RadosNamespace, SubvolumeGroup: e.CephFS.SubvolumeGroup, Filesystems: e.CephFS.Filesystems,
 			WhenNamed: e.WhenNamed, ReadLocations: e.ReadLocations, Isolated: e.Isolated,
 			CephCSI: CephCSI{
 				Aliases:   e.CephCSI.ClusterIDs,

@@ -63,6 +63,18 @@ func TestVolumeStaysInTheGroupItWasMadeIn(t *testing.T) {
 	}
 }
 
+func TestGroupOfAnotherFilesystemIsRefused(t *testing.T) {
+	b := newBench(t, storage.CephFS, cephtest.NewFake())
+	const entry = `[{"clusterID":"` + cluster + `","monitors":["127.0.0.1:1"],"cephFS":{"subvolumeGroup":"team","fsNames":`
+	b.edit(t, entry+`["files"]}}]`)
+	wantClass(t, b.create(t, b.request("v", storage.GiB)), fault.Invalid)
+	if left := b.left(t); len(left) != 0 {
+		t.Fatalf("left %v", left)
+	}
+	b.edit(t, entry+`["files","cephfs"]}}]`)
+	b.make(t, "v")
+}
+
 func TestMissingRecordPoolIsNoProofThatAVolumeIsGone(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		v := b.make(t, "v")

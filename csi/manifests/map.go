@@ -38,11 +38,16 @@ func MapIsolated(fsid string, monitors []string, namespace string) ([]byte, erro
 // this mark.
 const whenNamed = "whenNamed"
 
-// MapGroup adds a CephFS subvolume group under its own ID, as if it were a cluster.
-func MapGroup(old []byte, id string, monitors []string, group string) ([]byte, error) {
+// MapGroup adds a CephFS subvolume group under its own ID, as if it were a cluster. Groups of the same name in several file systems may
+// share an ID.
+func MapGroup(old []byte, id string, monitors []string, filesystem, group string) ([]byte, error) {
 	return upsertEntry(old, id, monitors, group, func(entry map[string]any, _ []map[string]any) error {
-		if in, _ := entry["cephFS"].(map[string]any); in["subvolumeGroup"] != group {
+		in, _ := entry["cephFS"].(map[string]any)
+		if in["subvolumeGroup"] != group {
 			return fault.New(fault.Precondition, "the clusterID %s is already used by another cluster in %s: choose another", id, MapFile)
+		}
+		if names, _ := in["fsNames"].([]any); !slices.Contains(names, any(filesystem)) {
+			in["fsNames"] = append(names, filesystem)
 		}
 		entry[whenNamed] = true
 		return nil

@@ -48,8 +48,10 @@ func TestASecondClusterLeavesStorageClassesWithTheFirst(t *testing.T) {
 func TestAGroupFollowsTheMonitorsOfItsCluster(t *testing.T) {
 	data, err := Map([]byte(`[{"clusterID": "other", "monitors": ["10.9.9.9:6789"], "cephFS": {"subvolumeGroup": "csi"}}]`), "ceph",
 		[]string{"10.0.0.1:3300"})
-	if err == nil {
-		data, err = MapGroup(data, "team", []string{"10.0.0.1:3300"}, "team")
+	for _, filesystem := range []string{"files", "files", "more"} {
+		if err == nil {
+			data, err = MapGroup(data, "team", []string{"10.0.0.1:3300"}, filesystem, "team")
+		}
 	}
 	if err == nil {
 		data, err = Map(data, "ceph", []string{"10.0.0.2:3300"})
@@ -63,12 +65,12 @@ func TestAGroupFollowsTheMonitorsOfItsCluster(t *testing.T) {
 	}
 	got := ""
 	for _, c := range clusters {
-		got += string(c.ID) + " " + strings.Join(c.Monitors, ",") + " " + c.SubvolumeGroup + "\n"
+		got += string(c.ID) + " " + strings.Join(c.Monitors, ",") + " " + strings.Join(append(c.Filesystems, c.SubvolumeGroup), "/") + "\n"
 	}
-	if want := "other 10.9.9.9:6789 csi\nceph 10.0.0.2:3300 csi\nteam 10.0.0.2:3300 team\n"; got != want {
+	if want := "other 10.9.9.9:6789 csi\nceph 10.0.0.2:3300 csi\nteam 10.0.0.2:3300 files/more/team\n"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if _, err := MapGroup(data, "other", []string{"10.0.0.2:3300"}, "team"); err == nil ||
+	if _, err := MapGroup(data, "other", []string{"10.0.0.2:3300"}, "files", "team"); err == nil ||
 		!strings.Contains(err.Error(), "the clusterID other is already used by another cluster") {
 		t.Error(err)
 	}

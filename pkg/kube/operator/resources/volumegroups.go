@@ -47,7 +47,7 @@ func (c *Controller) EnsureVolumeGroup(ctx context.Context, s *Connection, g *v1
 		id = sum[:32]
 	}
 	err := c.EditClusterMap(ctx, g.Namespace, func(config *corev1.ConfigMap) ([]byte, error) {
-		return manifests.MapGroup([]byte(config.Data[manifests.MapFile]), id, s.Monitors, group.Name)
+		return manifests.MapGroup([]byte(config.Data[manifests.MapFile]), id, s.Monitors, group.Filesystem, group.Name)
 	})
 	if err != nil {
 		return err
