@@ -61,5 +61,5 @@ ${bold}How to go on${plain}
 ${bold}How to take it down${plain}
   hf volume umount disk; hf volume umount shared
   hf down                                 stops it; \`hf up\` brings the same data back
-  hf down --wipe                          removes it
+  hf down --wipe                          or this, which removes it
 END

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -155,7 +156,7 @@ func printVerdict(w io.Writer, v health.Summary, checks []health.Check) {
 		} else {
 			fmt.Fprintf(w, "  status: %s\n", c.Message)
 		}
-		if c.Action != "" {
+		if c.Action != "" && !strings.HasSuffix(c.Action, " explain "+c.Code) { // the next line has that
 			fmt.Fprintf(w, "  action: %s\n", c.Action)
 		}
 		fmt.Fprintf(w, "  see:    holdfast explain %s\n", shell.Quote(c.Code))

@@ -78,8 +78,8 @@ func WarnOfBackupPasswords(cmd *cobra.Command, dir string) {
 			"without them. While the cluster runs, `%s backup target password NAME` prints one\n", console.Self(cmd))
 	}
 	for _, name := range unsaved.Targets {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the password of backup target %s is lost with the cluster, and you have not confirmed that "+
-			"it is saved. The backups cannot be read without it: `%s backup target password %s` prints it\n", name, console.Self(cmd),
-			shell.Quote(name))
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the password of backup target %[1]s is lost with the cluster, and you have not confirmed that "+
+			"it is saved (`%[2]s keys confirm`). The backups cannot be read without it: `%[2]s backup target password %[3]s` prints it\n",
+			name, console.Self(cmd), shell.Quote(name))
 	}
 }

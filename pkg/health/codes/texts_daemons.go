@@ -100,12 +100,12 @@ func osdTexts() map[Code]Text {
 		},
 		OpsSlow: {
 			Meaning:  "Some requests to Ceph's daemons take longer than 30 s.",
-			Impact:   "Volumes seem to hang.",
+			Impact:   "If OSDs or metadata servers are named, volumes seem to hang.",
 			Diagnose: "`ceph health detail` names the daemons. `iostat -x` and `top` show whether a disk or the CPU is overloaded.",
-			Fix: "Reduce the load on the disk or the CPU. After an overload, the warning clears automatically. If the same OSD is always slow, " +
-				"its disk is failing. If only monitors are named and the age keeps growing, restart them one at a time: delete the pod, or run " +
-				"`holdfast down` and `holdfast up` on the machine. With three or more monitors on several machines or on " +
-				"Kubernetes, Holdfast does this automatically if the cluster is otherwise healthy.",
+			Fix: "If only monitors are named, as can happen after a machine has joined, wait a few minutes: with three or more monitors on " +
+				"several machines or on Kubernetes, Holdfast restarts them if the cluster is otherwise healthy. If the age keeps growing, restart " +
+				"them one at a time: delete the pod, or run `holdfast down` and `holdfast up` on the machine. For other daemons, reduce the load " +
+				"on the disk or the CPU, and the warning clears automatically. If the same OSD is always slow, its disk is failing.",
 			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		CephOther: {

@@ -24,7 +24,7 @@ func mountTexts() map[Code]Text {
 			Impact: "A program on this machine may read old data from an open file that another machine is changing, even under a lock. " +
 				"Programs that do not share open files are not affected.",
 			Diagnose: "`holdfast volume list` shows the other machines.",
-			Fix: "If your programs share files in this way, use the kernel's client, or run " +
+			Fix: "If your programs share files in this way, mount the volume again under a kernel that has the module ceph, or run " +
 				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails. " +
 				"It applies to files that are opened afterwards.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",

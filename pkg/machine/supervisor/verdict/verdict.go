@@ -48,7 +48,7 @@ func (f Facts) exportChecks() []health.Check {
 		losses = append(losses, fmt.Sprintf("encrypted data (volumes and snapshots: %d, OSDs: %d)", u.Volumes, u.OSDs))
 	}
 	if f.UnexportedKeys.Targets > 0 {
-		losses = append(losses, "the backup targets with their passwords")
+		losses = append(losses, "the settings and passwords of the backup targets")
 	}
 	if why := f.UnexportedKeys.WhyNotCopied; why != "" && len(losses) == 0 {
 		return append([]health.Check{{
@@ -62,7 +62,7 @@ func (f Facts) exportChecks() []health.Check {
 	}
 	return append([]health.Check{{
 		Code: string(codes.KeysNotExported), Severity: severity,
-		Message: "the keys have not been exported, so the loss of the data directory would take " + strings.Join(losses, " and "),
+		Message: "the keys have not been exported, so you would lose " + strings.Join(losses, " and ") + " with the data directory",
 		Action:  fmt.Sprintf("run `%s`, and store the file on another machine", f.Command("keys", "export", "FILE")),
 	}}, f.savedChecks()...)
 }
@@ -169,7 +169,7 @@ func (f Facts) savedChecks() []health.Check {
 	}
 	return []health.Check{{
 		Code: string(codes.SecretsNotSaved), Severity: health.Info,
-		Message: "a fire or a theft takes these too, unless they are stored elsewhere: " + f.UnexportedKeys.Unconfirmed,
+		Message: "not confirmed as stored elsewhere, in case of a fire or a theft: " + f.UnexportedKeys.Unconfirmed,
 		Action:  fmt.Sprintf("store them outside of this building, then run `%s`", f.Command("keys", "confirm")),
 	}}
 }
