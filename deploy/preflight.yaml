@@ -1,6 +1,7 @@
 # Checks whether the nodes can run a Ceph cluster, by running `holdfast preflight` in one pod per node. It does not modify the nodes.
 #   kubectl get nodes    # below, set completions and parallelism to the node count, and image to the one in your registry
 #   kubectl apply -f deploy/common.yaml -f deploy/preflight.yaml
+#   kubectl -n holdfast-system get job holdfast-preflight    # repeat until it is Complete or Failed
 #   kubectl -n holdfast-system logs --tail=-1 --selector app.kubernetes.io/name=holdfast-preflight
 #   kubectl delete -f deploy/preflight.yaml
 # If a node has a blocker, the Job fails. Its pods are kept for their logs. To test whether full-size packets pass between nodes, add
