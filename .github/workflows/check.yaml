@@ -28,13 +28,18 @@ jobs:
           fetch-depth: 0 # the tests compare with the released commits
       - name: Free disk space
         run: sudo rm -rf /usr/local/lib/android /usr/local/.ghcup /usr/share/dotnet /opt/hostedtoolcache
+      - name: Install Vault, which Debian lacks
+        if: env.TARGET == 'test-system'
+        run: |
+          "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/vault" --override-channels --channel conda-forge \
+            "vault=$(sed -n 's/^version=//p' tests/harness/vault/install.sh)"
       # tests/deps.sh installs Debian's packages, so the tests run in a container. They mount file systems and create loop devices, which
       # needs privileges and the host's /dev. /var/tmp is a volume, because the test nodes cannot put an overlay on another overlay.
       - name: make ${{ env.TARGET }}
         run: |
           sudo chown -R root: .
           docker run --rm --init --privileged --cgroupns=host --env CI=true --volume /dev:/dev --volume /var/tmp \
-            --volume "$PWD:/src" --workdir /src golang:1.27-bookworm make "$TARGET"
+            --volume "$RUNNER_TEMP/vault/bin:/usr/local/sbin:ro" --volume "$PWD:/src" --workdir /src golang:1.27-bookworm make "$TARGET"
 
   unit-tests-without-root:
     if: github.event_name != 'schedule'

@@ -2,10 +2,9 @@ package main
 
 import "slices"
 
-// Commands that build or install the programs which tests start.
+// Commands that build the programs which tests start.
 var (
 	buildKubernetes = tool("go run ./tests/kube/hfkube build")
-	installVault    = tool("tests/harness/vault/install.sh")
 	buildReleased   = test("-timeout 1h", "./tests/upgrade/holdfast/released")
 )
 

@@ -87,7 +87,7 @@ func systemParts() []part {
 		},
 		{
 			name: "volumes", shows: "the `holdfast volume` commands on a real cluster", minutes: 6.5, cores: 0.5,
-			needs: []command{installVault}, cluster: true,
+			cluster: true,
 			run: []command{
 				test("-timeout 40m -skip "+manualTest, "./tests/csi/volumes"), test("-timeout 10m -run TestCopyLargerThanCache", "./pkg/ceph/native"),
 			},

@@ -79,8 +79,8 @@ func TestThePackageHasBothProgramsAndWhatBelongsToThem(t *testing.T) {
 		}
 	}
 	// A package that is added to the image needs a decision in deploy/debian/build.sh, because every machine installs a dependency.
-	const programs = "ceph-common ceph-mds ceph-mgr ceph-mon ceph-osd radosgw ceph-fuse fuse3 qemu-block-extra qemu-system-common " +
-		"cryptsetup-bin e2fsprogs kmod mount util-linux xfsprogs iproute2 procps qemu-utils ca-certificates"
+	const programs = "ceph-common ceph-mds ceph-mgr ceph-mon ceph-osd radosgw ceph-fuse fuse3 qemu-utils qemu-block-extra " +
+		"qemu-system-common cryptsetup-bin e2fsprogs kmod mount util-linux xfsprogs iproute2 procps ca-certificates"
 	isLibrary := func(name string) bool { return strings.HasPrefix(name, "lib") }
 	names := slices.DeleteFunc(strings.Split(strings.TrimSpace(depends), ", "), isLibrary)
 	if got := strings.Join(names, " "); got != programs {
