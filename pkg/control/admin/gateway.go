@@ -63,7 +63,7 @@ func (z Zone) DefaultPools() (list []Pool) {
 // EnsureGatewayAccess lets gateways use the zone's pools. Pools that were created by plans have no application tag until this function sets
 // it.
 func EnsureGatewayAccess(ctx context.Context, c ceph.Cluster, z Zone) error {
-	known, err := c.Pools(ctx)
+	known, err := c.Pools(ceph.Fresh(ctx)) // the pools may be new
 	if err != nil {
 		return fmt.Errorf("list the pools: %w", err)
 	}

@@ -83,13 +83,14 @@ const (
 )
 
 // DefaultPolicy returns the policy for a pool of unknown size. It expects the pool to use 1/share of the cluster's usable capacity at three
-// copies.
+// copies. Pools of metadata and records are too small to fill OSDs unevenly, so they leave most PGs to the pools of data.
 func DefaultPolicy(ctx context.Context, c commands.Conn, profile placement.Profile, share int) (placement.Policy, error) {
 	raw, err := commands.RawCapacity(ctx, c)
 	if err != nil {
 		return placement.Policy{}, fmt.Errorf("read the cluster's capacity: %w", err)
 	}
-	return placement.Policy{Profile: profile, Bytes: max(1, raw/3/storage.Bytes(share))}, nil
+	pgsPerOSD := map[int]int{MetadataShare: 16, RecordsShare: 8}[share]
+	return placement.Policy{Profile: profile, Bytes: max(1, raw/3/storage.Bytes(share)), PGsPerOSD: pgsPerOSD}, nil
 }
 
 const minRecordsPGs = 8

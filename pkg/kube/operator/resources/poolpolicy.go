@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
@@ -39,12 +40,18 @@ func (s *Connection) policies(ctx context.Context, w poolSpec) (own placement.Po
 	if ratio := numberIn(w.spec, "target_size_ratio"); own.Bytes == 0 && ratio > 0 {
 		own.Bytes = max(1, storage.Bytes(float64(room.Bytes)*float64(w.share)*ratio))
 	}
+	isSmall := room.PGsPerOSD > 0 && own.Bytes == 0 && own.Objects == 0 && own.MinPGs == 0
 	if own.Bytes == 0 && (cluster.Bytes == 0 || w.share > 1) {
 		own.Bytes = room.Bytes
 	}
 	if own.PGsPerOSD == 0 && cluster.PGsPerOSD == 0 {
-		if own.PGsPerOSD, err = s.pgBudget(ctx, w.name); err != nil {
+		budget, err := s.pgBudget(ctx, w.name)
+		if err != nil {
 			return own, nil, err
+		}
+		own.PGsPerOSD = max(budget, minPoolPGBudget)
+		if isSmall {
+			own.PGsPerOSD = min(max(budget, minSmallPoolPGBudget), room.PGsPerOSD)
 		}
 	}
 	failures := placement.Policy{Failures: own.Failures}
@@ -60,13 +67,14 @@ func (s *Connection) policies(ctx context.Context, w poolSpec) (own placement.Po
 // Monitors reject a pool that would give an OSD more than 250 PGs (mon_max_pg_per_osd). Each pool may use half of what remains of
 // totalPGBudget after the other pools' PGs are subtracted.
 const (
-	totalPGBudget   = 200
-	minPoolPGBudget = 10
+	totalPGBudget        = 200
+	minPoolPGBudget      = 10
+	minSmallPoolPGBudget = 4
 )
 
-// pgBudget returns how many PGs a pool may have on each OSD.
+// pgBudget returns how many PGs are left for a pool on each OSD. The result may be negative.
 func (s *Connection) pgBudget(ctx context.Context, name string) (int, error) {
-	list, err := s.Pools(ctx)
+	list, err := s.Pools(ceph.Fresh(ctx)) // a resource creates its pools in quick succession
 	if err != nil {
 		return 0, fmt.Errorf("list the pools: %w", err)
 	}
@@ -76,7 +84,7 @@ func (s *Connection) pgBudget(ctx context.Context, name string) (int, error) {
 			taken += p.PGs * p.Size
 		}
 	}
-	return max(minPoolPGBudget, (totalPGBudget-taken/max(1, s.Observed.UpOSDs()))/2), nil
+	return (totalPGBudget - taken/max(1, s.Observed.UpOSDs())) / 2, nil
 }
 
 // policyOf converts a pool's spec to a policy.
