@@ -17,8 +17,8 @@ func healthCodes() string {
 	for _, c := range codes.All() {
 		t, _ := codes.Explain(c)
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", c, t.Meaning)
-		for _, line := range [][2]string{{"Impact", t.Impact}, {"Diagnose", t.Diagnose}, {"Fix", t.Fix}, {"Verify", t.Verify}} {
-			if line[1] != fmt.Sprintf("`holdfast status` shows no %s.", c) { // the introduction has that
+		for _, line := range [][2]string{{"Impact", t.Impact}, {"Diagnose", t.Diagnose}, {"Fix", t.Fix}, {"Verify", codes.OwnVerify(c)}} {
+			if line[1] != "" {
 				fmt.Fprintf(&b, "- **%s:** %s\n", line[0], line[1])
 			}
 		}

@@ -106,14 +106,20 @@ type Text struct {
 	Impact   string // the fault's effect on data and users
 	Diagnose string // where to look for the cause
 	Fix      string // how to remove the fault
-	Verify   string // how to see that the fault is gone
+	Verify   string // how to see that the fault is gone; Explain has a default
 }
 
 // Explain returns the text of a code. If the code does not exist, it returns false.
 func Explain(c Code) (Text, bool) {
 	t, ok := texts()[c]
+	if ok && t.Verify == "" {
+		t.Verify = "`holdfast status` shows no " + string(c) + "."
+	}
 	return t, ok
 }
+
+// OwnVerify returns the Verify text of a code, or "" if the code has the default.
+func OwnVerify(c Code) string { return texts()[c].Verify }
 
 // All returns every code, sorted.
 func All() []Code {

@@ -8,7 +8,6 @@ func backupTexts() map[Code]Text {
 			Impact:   "The volume works, but it cannot be rolled back to a recent state.",
 			Diagnose: where + " A full pool is the most common cause.",
 			Fix:      "Fix the cause in the message. The snapshot is retried automatically.",
-			Verify:   "`holdfast status` shows no HF-SNAPSHOT-FAILED.",
 		},
 		BackupFailed: {
 			Meaning: "The last backup of a volume failed. Common causes are a target that is full, unmounted or unreachable, and a wrong " +
@@ -46,7 +45,6 @@ func backupTexts() map[Code]Text {
 			Diagnose: "`holdfast backup list NAME` shows each backup's files. On Kubernetes, run `kubectl describe volumeprotection NAME`.",
 			Fix: "Restore the last backup that has files. If the volume should be empty, confirm that with `holdfast backup run NAME`, or on " +
 				"Kubernetes with the annotation holdfast.io/backup-now.",
-			Verify: "`holdfast status` shows no HF-BACKUP-EMPTY.",
 		},
 		BackupCommandsLost: {
 			Meaning: "A volume's backups had commands (--before, --after), which only their machine stored. The volume was restored since, or " +
@@ -55,7 +53,6 @@ func backupTexts() map[Code]Text {
 			Diagnose: "`holdfast backup status` names the volumes.",
 			Fix: "Run `holdfast volume protect NAME --before COMMAND --after COMMAND`. If the volume needs no commands, pass an empty text " +
 				"for both.",
-			Verify: "`holdfast status` shows no HF-BACKUP-COMMANDS-LOST.",
 		},
 		BackupLocal: {
 			Meaning: "A backup target is stored in this cluster: on one of its volumes, or in its own S3 gateway. Or its directory is " +
@@ -64,7 +61,6 @@ func backupTexts() map[Code]Text {
 			Diagnose: "`holdfast backup target list` shows the locations. On Kubernetes, see the VolumeProtection's spec.repository.",
 			Fix: "Add a target on another disk or at another site, and run `holdfast volume protect NAME --to TARGET`. On Kubernetes, " +
 				"change spec.repository. If the system disk is meant, repeat `holdfast backup target add` with --system-disk.",
-			Verify: "`holdfast status` shows no HF-BACKUP-LOCAL.",
 		},
 	}
 }

@@ -15,14 +15,12 @@ func daemonTexts() map[Code]Text {
 			Impact:   "There is no impact yet. If one more monitor fails, the cluster stops.",
 			Diagnose: "`holdfast status`; DIR/log/mon.X.log, or the log of the monitor's pod.",
 			Fix:      "The monitor is restarted automatically. If the monitor keeps exiting, its log names the reason.",
-			Verify:   "`holdfast status` shows no HF-MON-DOWN.",
 		},
 		MgrDown: {
 			Meaning:  "No manager daemon is active.",
 			Impact:   "Reads and writes work. CephFS volumes cannot be created or deleted, and statistics do not change.",
 			Diagnose: "`holdfast status`; DIR/log/mgr.x.log, or the log of the manager's pod.",
 			Fix:      "The manager is restarted automatically. If the manager keeps exiting, its log names the reason.",
-			Verify:   "`holdfast status` shows no HF-MGR-DOWN.",
 		},
 		MDSDown: {
 			Meaning: "A metadata server of CephFS is not active or does not respond, the file system is damaged, read-only or missing, " +
@@ -32,7 +30,6 @@ func daemonTexts() map[Code]Text {
 			Fix: "A restart takes a few seconds. If you have run `ceph fs fail`, undo it with `ceph fs set NAME joinable true`. " +
 				"If the file system is damaged, run `ceph tell mds.a damage ls`, and read Ceph's page on " +
 				"disaster recovery before you repair anything.",
-			Verify: "`holdfast status` shows no HF-MDS-DOWN.",
 		},
 		DaemonDown: {
 			Meaning:  "A daemon has exited and is about to be restarted, or the agent is running but does not respond.",
@@ -106,7 +103,6 @@ func osdTexts() map[Code]Text {
 				"several machines or on Kubernetes, Holdfast restarts them if the cluster is otherwise healthy. If the age keeps growing, restart " +
 				"them one at a time: delete the pod, or run `holdfast down` and `holdfast up` on the machine. For other daemons, reduce the load " +
 				"on the disk or the CPU, and the warning clears automatically. If the same OSD is always slow, its disk is failing.",
-			Verify: "`holdfast status` shows no HF-OPS-SLOW.",
 		},
 		CephOther: {
 			Meaning: "Ceph reports a health check for which Holdfast has no code of its own. The status message contains the name and text of " +

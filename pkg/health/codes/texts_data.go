@@ -70,7 +70,6 @@ func redundancyTexts() map[Code]Text {
 			Diagnose: "`holdfast pool raise` shows the plan, and how much data Ceph copies for it.",
 			Fix: "Run `holdfast pool raise --yes`. To keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`. " +
 				"On Kubernetes, approve the plan in the pool's status, or set its `replicated.size`.",
-			Verify: "`holdfast status` shows no HF-COPIES-FEW.",
 		},
 		CopiesShareNode: {
 			Meaning:  "Kubernetes runs several portable OSDs on one node, and some data has a copy on more than one of them.",
@@ -92,7 +91,6 @@ func capacityTexts() map[Code]Text {
 			Fix: "1. Delete unneeded volumes and snapshots: `holdfast volume delete NAME`. 2. Delete files on RBD volumes, and return their " +
 				"space: `holdfast volume reclaim NAME`. 3. If that is not enough, add a disk: `holdfast osd prepare DISK --yes`. " +
 				"Do this before the cluster is full: on a full cluster, even deleting a file blocks.",
-			Verify: "`holdfast status` shows no HF-POOL-NEARFULL.",
 		},
 		ReserveLow: {
 			Meaning: "The cluster holds less than 40 GiB, and stops writes only at 95 %. Ceph needs some seconds to notice that an OSD is " +
@@ -101,7 +99,6 @@ func capacityTexts() map[Code]Text {
 			Diagnose: "`holdfast ceph -- osd dump` shows full_ratio.",
 			Fix: "Run `holdfast ceph -- config-key set holdfast/reserve on`. The ratios then follow the cluster's size. They are lowered " +
 				"within two minutes, unless an OSD would then be nearly full.",
-			Verify: "`holdfast status` shows no HF-RESERVE-LOW.",
 		},
 		PoolFull: {
 			Meaning: "A pool or an OSD is full.",
@@ -121,7 +118,6 @@ func capacityTexts() map[Code]Text {
 			Impact:   "There is no impact yet. When no space is left, the OSDs stop.",
 			Diagnose: "`df -h DIR`; `du -sh DIR/*`.",
 			Fix:      "Free some space on this file system. Files that do not belong to the cluster also use this space.",
-			Verify:   "`holdfast status` shows no HF-HOST-NEARFULL.",
 		},
 		HostFull: {
 			Meaning:  "The file system that contains the cluster's directory has almost no free space.",

@@ -8,7 +8,6 @@ func savedKeyTexts() map[Code]Text {
 			Impact:   "After a fire or a theft, the backups cannot be read without their password.",
 			Diagnose: "`holdfast keys confirm --dry-run` lists them. `holdfast backup target password NAME` prints a password.",
 			Fix:      "Store them elsewhere, for example in a password manager, and run `holdfast keys confirm`.",
-			Verify:   "`holdfast status` shows no HF-SECRETS-NOT-SAVED.",
 		},
 		KeysNotExported: {
 			Meaning: "The cluster has encrypted volumes, encrypted OSDs or backup targets whose keys are not in the last `holdfast keys " +
@@ -19,7 +18,6 @@ func savedKeyTexts() map[Code]Text {
 				"each new encrypted OSD and each `holdfast keys rotate`.",
 			Fix: "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it. On " +
 				"Kubernetes, run `kubectl holdfast keys export FILE`, which saves the Secrets.",
-			Verify: "`holdfast status` shows no HF-KEYS-NOT-EXPORTED.",
 		},
 		KeysMissing: {
 			Meaning: "The cluster's keys do not open some encrypted volumes or snapshots. They were encrypted before a `holdfast rescue` that got " +
@@ -31,7 +29,6 @@ func savedKeyTexts() map[Code]Text {
 				"which still open with that passphrase. To dismiss the message, delete `keys/unverified` in the data directory.",
 			Fix: "Run `holdfast down`, then `holdfast rescue --keys FILE --dry-run` with the export from before the loss. Without such an " +
 				"export, the data cannot be decrypted: delete the volumes.",
-			Verify: "`holdfast status` shows no HF-KEYS-MISSING.",
 		},
 	}
 }
@@ -45,14 +42,12 @@ func securityTexts() map[Code]Text {
 			Diagnose: "The status message names the machines. Find out where their system disks are.",
 			Fix: "If a disk was stolen, sold or returned, run `holdfast keys rotate`. If you have wiped or destroyed it, or keep it in a safe " +
 				"place, run `holdfast keys rotate --dismiss`. After a rescue, check your data and run `holdfast keys clean`.",
-			Verify: "`holdfast status` shows no HF-KEYS-EXPOSED.",
 		},
 		KeysRotating: {
 			Meaning:  "`holdfast keys rotate` has started and has not finished.",
 			Impact:   "The old keys may still work. A machine that has missed the rotation cannot use the cluster until it has restarted.",
 			Diagnose: "The status message names the reason, such as a machine that is down.",
 			Fix:      "Start all machines, or remove those that are lost. If the warning stays, repeat `holdfast keys rotate`.",
-			Verify:   "`holdfast status` shows no HF-KEYS-ROTATING.",
 		},
 		KeysOld: {
 			Meaning: "The cluster uses or allows keys of the older type (aes). A client with such a key can forge caps (CVE-2025-30156), " +
@@ -73,7 +68,6 @@ func securityTexts() map[Code]Text {
 			Impact:   "Anybody on the network can read and change the traffic of these daemons.",
 			Diagnose: "The warning names the daemons.",
 			Fix:      "Run or repeat `holdfast network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.",
-			Verify:   "`holdfast status` shows no HF-NETWORK-UNENCRYPTED.",
 		},
 		CertificateExpires: {
 			Meaning: "A certificate expires soon, or its renewal failed. It can belong to a coordinator, a node's agent, the web page or an S3 " +

@@ -83,7 +83,6 @@ func machineTexts() map[Code]Text {
 			Diagnose: "`holdfast nodes list` shows each machine's version, and `holdfast upgrade --dry-run` the daemons to restart.",
 			Fix: "Install the same version of Ceph on all machines, then run `holdfast upgrade` on one of them. " +
 				"Before the first `holdfast invite`, run `holdfast down` and `holdfast up` instead.",
-			Verify: "`holdfast status` shows no HF-UPGRADE-PENDING.",
 		},
 		MemoryLow: {
 			Meaning: "The machine's memory, or the limit of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs " +
@@ -93,7 +92,6 @@ func machineTexts() map[Code]Text {
 			Diagnose: "`holdfast status` shows each OSD's share of the memory, or the OSDs that only need a restart.",
 			Fix: "Add memory, or give Ceph more of it with `holdfast up --memory SIZE`. Then run `holdfast down` and " +
 				"`holdfast up` (docs/guides/settings.md).",
-			Verify: "`holdfast status` shows no HF-MEMORY-LOW.",
 		},
 	}
 }

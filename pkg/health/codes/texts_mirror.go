@@ -35,7 +35,6 @@ func mirrorTexts() map[Code]Text {
 			Impact:   "Its mounts and its share may be stopped. After a promotion, it may also lack its snapshots and backups.",
 			Diagnose: "`holdfast mirror promote NAME --dry-run` shows the settings, and what keeps any of them from being applied.",
 			Fix:      "Run `holdfast mirror promote NAME` in the cluster that should use the volume. With --no-settings, it discards them.",
-			Verify:   "`holdfast status` shows no HF-MIRROR-RELEASED.",
 		},
 		MirrorLocked: {
 			Meaning:  "The standby copy of an encrypted volume opens only with the passphrase of the other cluster.",
@@ -43,7 +42,6 @@ func mirrorTexts() map[Code]Text {
 			Diagnose: "`holdfast mirror status` names the copy." + objects,
 			Fix: "Run `holdfast mirror set PEER --send-keys` in the other cluster, or `holdfast mirror unlock --all` in this one. This " +
 				"cluster's administrators can then read the volume. On Kubernetes, set spec.passphraseSecretName of the MirrorPeer.",
-			Verify: "`holdfast status` shows no HF-MIRROR-LOCKED.",
 		},
 	}
 }

@@ -16,7 +16,6 @@ func mountTexts() map[Code]Text {
 				"process uses the old mount.",
 			Diagnose: "`holdfast status` gives the time. Check the logs of the programs that use the volume, and the machine's network.",
 			Fix:      "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine.",
-			Verify:   "`holdfast status` shows no HF-VOLUME-EVICTED.",
 		},
 		VolumeCached: {
 			Meaning: "This machine has mounted a CephFS volume with ceph-fuse, and another machine has mounted it too, or Holdfast " +
@@ -46,8 +45,7 @@ func mountTexts() map[Code]Text {
 				"takes one to five minutes. Other files and RBD volumes are not affected by this.",
 			Diagnose: "`holdfast volume list` shows which machines have mounted the volume. `ceph health detail` names a client that " +
 				"does not respond.",
-			Fix:    "Wait, or bring the other machine back.",
-			Verify: "`holdfast status` shows no HF-VOLUME-WAITS.",
+			Fix: "Wait, or bring the other machine back.",
 		},
 	}
 }
