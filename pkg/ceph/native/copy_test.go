@@ -153,7 +153,7 @@ func TestCopyLargerThanCache(t *testing.T) {
 }
 
 // Each cap costs the client and the MDS some kilobytes. libcephfs keeps the cap of a changed file until it has flushed the change, and
-// returns the others once a second. While files are created, the number of caps therefore depends on the machine's speed. So this test
+// returns the others with a delay. While files are created, the number of caps therefore depends on the machine's speed. So this test
 // counts the unflushed files meanwhile, and the caps afterwards, while a file of 1 TiB keeps the copy running.
 func TestCopyLargerThanCacheReturnsCaps(t *testing.T) {
 	tier.System(t)

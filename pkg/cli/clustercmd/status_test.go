@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,5 +48,16 @@ func TestHungOrFailingAgentMakesTheStatusAWarning(t *testing.T) {
 	addAgentChecks(t.Context(), dir, status)
 	if status.Health != health.Warn || status.Verdict.Next == "" {
 		t.Errorf("with a failing agent the status is %+v", status)
+	}
+}
+
+func TestStatusShowsTheExplainCommandOnce(t *testing.T) {
+	const explain = "holdfast explain HF-OSD-DOWN"
+	for action, lines := range map[string]int{explain: 0, "check n1": 1, "check n1: `" + explain + "`": 1} {
+		var out strings.Builder
+		printVerdict(&out, health.Summary{}, []health.Check{{Code: "HF-OSD-DOWN", Severity: health.Warn, Action: action}})
+		if text := out.String(); strings.Count(text, "  action: ") != lines || !strings.HasSuffix(text, "see:    "+explain+"\n") {
+			t.Errorf("the action %q is printed as:\n%s", action, text)
+		}
 	}
 }
