@@ -159,11 +159,22 @@ func TestAPoolOfUpGetsPGsForNewOSDs(t *testing.T) {
 	})
 }
 
-func TestMoreCopiesDoNotWaitForPGsToMerge(t *testing.T) {
-	f := hostsOfTwo(t, 4, false)
+func TestPGsAreMergedOnlyByAPlanOfTheirOwn(t *testing.T) {
+	f := hostsOfTwo(t, 4, true)
 	f.pools[0]["pg_num"], f.pools[0]["pg_placement_num"] = 512, 512
-	if p, err := planFor(t, f, "vms", placement.Policy{Size: 4}); err != nil || !strings.Contains(p.What, "PGs 512 -> 512") {
-		t.Errorf("%q, %v", p.What, err)
+	f.pools[0]["size"], f.pools[0]["min_size"] = 4, 3
+	for name, c := range map[string]struct {
+		policy placement.Policy
+		merges bool
+	}{
+		"more copies":            {placement.Policy{Size: 5, Domain: "osd"}, false},
+		"fewer copies":           {placement.Policy{Size: 3}, false},
+		"another failure domain": {placement.Policy{Size: 4, Domain: "zone"}, false},
+		"no other change":        {placement.Policy{Size: 4}, true},
+	} {
+		if p, err := planFor(t, f, "vms", c.policy); err != nil || strings.Contains(p.What, "PGs 512 -> 512") == c.merges {
+			t.Errorf("%s: %q, %v", name, p.What, err)
+		}
 	}
 }
 

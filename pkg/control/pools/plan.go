@@ -176,8 +176,9 @@ func (w world) step(r *coordinatorv1.PlanPoolRequest, now State, a *placement.Ad
 	if other != nil {
 		want.Rule = other.Rule
 	}
-	safer := want.Size > now.Size || want.MinSize > now.MinSize // do not delay an increase in redundancy by merging PGs
-	if want.PGs < now.PGs && (safer || want.PGs > now.PGs/pgMergeFactor && !w.halvesPGs) {
+	// Merging is slow, so it must not delay another change, or be approved as a part of one.
+	changesCopies := want.Size != now.Size || want.MinSize != now.MinSize || want.Rule != now.Rule
+	if want.PGs < now.PGs && (changesCopies || want.PGs > now.PGs/pgMergeFactor && !w.halvesPGs) {
 		want.PGs = now.PGs
 	}
 	switch {
