@@ -49,6 +49,7 @@ const (
 	KeysOld         Code = "HF-KEYS-OLD"
 	KeysExposed     Code = "HF-KEYS-EXPOSED"
 	KeysRotating    Code = "HF-KEYS-ROTATING"
+	KMSUnreadable   Code = "HF-KMS-UNREADABLE"
 	CephOther       Code = "HF-CEPH-OTHER"
 	DiskFailing     Code = "HF-DISK-FAILING"
 	DiskWorn        Code = "HF-DISK-WORN"
@@ -66,6 +67,7 @@ const (
 	VolumeEvicted   Code = "HF-VOLUME-EVICTED"
 	VolumeCached    Code = "HF-VOLUME-CACHED"
 	VolumeWaits     Code = "HF-VOLUME-WAITS"
+	VolumeOutdated  Code = "HF-VOLUME-OUTDATED"
 	VolumeOpen      Code = "HF-VOLUME-OPEN"
 	MemoryLow       Code = "HF-MEMORY-LOW"
 	VolumeLost      Code = "HF-VOLUME-LOST"
@@ -95,9 +97,11 @@ const (
 	MirrorFailed   Code = "HF-MIRROR-FAILED"
 	MirrorDiverged Code = "HF-MIRROR-DIVERGED"
 	MirrorLocked   Code = "HF-MIRROR-LOCKED"
+	MirrorMissing  Code = "HF-MIRROR-MISSING"
 	MirrorReleased Code = "HF-MIRROR-RELEASED"
 
-	ShareDown Code = "HF-SHARE-DOWN"
+	ShareDown     Code = "HF-SHARE-DOWN"
+	BucketDamaged Code = "HF-BUCKET-DAMAGED"
 )
 
 // Text explains a code to users.

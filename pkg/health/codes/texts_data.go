@@ -34,6 +34,12 @@ func dataTexts() map[Code]Text {
 			Fix:      "Ceph copies the data automatically when the OSDs are up and have enough space.",
 			Verify:   "`holdfast status -w` shows all PGs active+clean.",
 		},
+		BucketDamaged: {
+			Meaning:  "The index of a bucket cannot be read, for example because one of its shards is lost.",
+			Impact:   "The bucket cannot be listed or backed up. Its objects may still be readable by their names.",
+			Diagnose: "`holdfast bucket list` names the bucket.",
+			Fix:      "Restore the bucket from a backup under another name.",
+		},
 		DataDamaged: {
 			Meaning:  "A scrub found copies that differ, or objects without any copy.",
 			Impact:   "Some data may be unreadable. The other copies are normally good.",

@@ -19,6 +19,12 @@ func savedKeyTexts() map[Code]Text {
 			Fix: "Run `holdfast keys export FILE`, and store the file on another machine. `holdfast rescue --keys FILE` reads it. On " +
 				"Kubernetes, run `kubectl holdfast keys export FILE`, which saves the Secrets.",
 		},
+		KMSUnreadable: {
+			Meaning:  "The configuration of the key management service (KMS), `kms.json`, cannot be read.",
+			Impact:   "Encrypted volumes that use it cannot be created or mounted. Mounted volumes keep working.",
+			Diagnose: "The status message names the file and the cause.",
+			Fix:      "Correct the file.",
+		},
 		KeysMissing: {
 			Meaning: "The cluster's keys do not open some encrypted volumes or snapshots. They were encrypted before a `holdfast rescue` that got " +
 				"no key export or an outdated one, or before the passphrase file was lost. On Kubernetes, the keys of open encrypted " +

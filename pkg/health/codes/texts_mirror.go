@@ -30,6 +30,12 @@ func mirrorTexts() map[Code]Text {
 				"Kubernetes, stop its pods, or keep it with a VolumeRestore that has spec.fromMirror.force.",
 			Verify: "`holdfast mirror status` shows one primary and one copy.",
 		},
+		MirrorMissing: {
+			Meaning:  "A volume that was mirrored has no mirror, for example after it was restored from a backup.",
+			Impact:   "Its standby copy gets no changes.",
+			Diagnose: "`holdfast mirror status` shows the age of the copy. Run it in both clusters.",
+			Fix:      "Decide which data to keep, and run the command that the status shows.",
+		},
 		MirrorReleased: {
 			Meaning:  "A mirrored volume was released for a promotion at its peer, or was promoted here without all of its settings.",
 			Impact:   "Its mounts and its share may be stopped. After a promotion, it may also lack its snapshots and backups.",

@@ -28,6 +28,13 @@ func mountTexts() map[Code]Text {
 				"It applies to files that are opened afterwards.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
 		},
+		VolumeOutdated: {
+			Meaning: "A volume was mounted by an earlier version. The process that serves the mount still has that version's unsafe settings.",
+			Impact: "With ceph-fuse, a program may read old data. With RBD in user space, an outage of two minutes shuts the file system " +
+				"down, and its unsynced writes are lost.",
+			Diagnose: "The status message names the mounts.",
+			Fix:      "Stop the programs that use the volume, and unmount and mount it. On Kubernetes, drain the node.",
+		},
 		VolumeOpen: {
 			Meaning: "A mounted volume has an unsafe default of an older version: every account can write to its root, or it is mounted " +
 				"without nosuid and nodev.",
