@@ -12,7 +12,7 @@ import (
 )
 
 // TestReleasedOperator upgrades a cluster of the last released version while pods write.
-func TestReleasedOperator(t *testing.T) { testOperatorUpgrade(t, released.Sixth) }
+func TestReleasedOperator(t *testing.T) { testOperatorUpgrade(t, released.Latest) }
 
 // TestFirstReleasedOperator upgrades a cluster of the first version that had an operator. Kubernetes has no command that stops a whole
 // cluster, so this upgrade is a rolling one too.

@@ -52,7 +52,7 @@ func TestReleasedMountsAreKept(t *testing.T) {
 	l := longLab(t, 3)
 	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
 	for _, m := range l.all() {
-		m.useRelease(released.Sixth)
+		m.useRelease(released.Latest)
 	}
 	l.grow(3)
 	block, files := m3.write(m3.mount("data", "rbd")), m3.write(m3.mount("shared", "cephfs"))

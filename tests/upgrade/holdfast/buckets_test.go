@@ -32,7 +32,7 @@ type s3User struct {
 // gateway.
 func TestBucketsOfTheReleasedVersionAreKept(t *testing.T) {
 	tier.Long(t)
-	for _, commit := range []string{released.Second, released.Third} {
+	for _, commit := range []string{released.Second, released.Third, released.Latest} {
 		t.Run(commit[:7], func(t *testing.T) { testBuckets(t, newCluster(t, commit)) })
 	}
 }

@@ -30,7 +30,7 @@ func testStored(t *testing.T, c *cluster) {
 	said := c.said(old)
 
 	// Only the last release may run beside today's programs. The changelog tells users of earlier ones to stop the cluster first.
-	mayMix := c.commit == released.Sixth
+	mayMix := c.commit == released.Latest
 	if mayMix {
 		c.saysStill(now, said, "while the released daemons serve")
 		c.works(now)

@@ -35,8 +35,14 @@ const Fifth = "aa6b4430c3d1db96a0de512381a7cc2b26ca4ea0"
 // Sixth is the commit of the sixth released version. That version introduced the web page's accounts, mirrors and take-overs from Rook.
 const Sixth = "0a2bc4acce92767ceedd2f9e88e394f92563399f"
 
+// Seventh is the commit of the seventh released version. That version introduced backups of buckets and the settings of mirrors.
+const Seventh = "59277f5e6b3ede686a68d31161844a46259ed819"
+
+// Latest is the only released version that may run beside the current programs.
+const Latest = Seventh
+
 // All returns the commits of the released versions, oldest first.
-func All() []string { return []string{Commit, Second, Third, Fourth, Fifth, Sixth} }
+func All() []string { return []string{Commit, Second, Third, Fourth, Fifth, Sixth, Seventh} }
 
 // Programs returns the directory of the programs of Commit.
 func Programs(t testing.TB) string {
@@ -89,14 +95,20 @@ func build(t testing.TB, commit, work string) {
 		t.Fatal(err)
 	}
 	unpack(t, commit, source)
+	if reason := whyNotOwnLibraries(source); reason != "" {
+		t.Logf("commit %.7s is built with the current versions of its libraries: %s", commit, reason)
+		if err := useCurrentLibraries(source); err != nil {
+			t.Fatal(err)
+		}
+	}
 	programs := map[string]string{"holdfast": "CGO_ENABLED=0", "holdfastd": "CGO_ENABLED=1"}
 	if commit != Commit {
 		programs["holdfast-operator"] = "CGO_ENABLED=1"
 	}
 	for program, cgo := range programs {
-		cmd := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.version=released", "-o", filepath.Join(work, "bin", program),
-			"./cmd/"+program)
-		cmd.Dir, cmd.Env = source, append(os.Environ(), cgo, "GOFLAGS=-tags=pacific,ceph_preview -buildvcs=false")
+		cmd := goCommand(source, "build", "-mod=mod", "-trimpath", "-ldflags", "-s -w -X main.version=released",
+			"-o", filepath.Join(work, "bin", program), "./cmd/"+program)
+		cmd.Env = append(cmd.Env, cgo)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("build %s of commit %.7s: %v\n%s", program, commit, err, out)
 		}
