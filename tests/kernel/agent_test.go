@@ -124,7 +124,7 @@ plan approve "$(id "$DIR/replace.json")" --token serial.HF-0004,serial.HF-0005
 finished "$(id "$DIR/replace.json")"
 [ "$(sha256sum < /mnt/media/file)" = "$sum" ]
 grep -A1 raid5 /proc/mdstat | grep '4/4'
-[ "$(cat /sys/block/md127/md/consistency_policy)" = ppl ]
+[ "$(cat /sys/block/md127/md/consistency_policy)" = bitmap ]
 plan list
 kill $pid; wait $pid
 umount /mnt/media

@@ -59,6 +59,7 @@ func TestParityLogDuringWrites(t *testing.T) {
 	for range 3 {
 		b.disk(64)
 	}
+	b.machine.Modules = append(b.machine.Modules, "dm-delay")
 	ctx, cancel := context.WithTimeout(t.Context(), limit+2*time.Minute)
 	defer cancel()
 	l := &lab{t: t, dir: b.dir, root: checkout.Path(".")}

@@ -10,54 +10,82 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kernel"
 	"github.com/holdfast-storage/holdfast/tests/kernel/layoutload"
 	"github.com/holdfast-storage/holdfast/tests/kernel/layoutrun"
 )
 
-// TestPowerCutsAtAnyWrite uses dm-log-writes to log every write while a stack grows under load. A plain write enters the log at the next
-// flush. The test then replays the log up to random points after the start of the load, alternating between points with many unflushed
-// writes and uniformly drawn points. For each point, the guest boots from the state that a power cut would have left. All acknowledged
-// bytes must be present, and the plans must complete.
+// TestPowerCutsAtAnyWrite uses dm-log-writes to log every write before, while and after a stack grows under load. A plain write enters the
+// log at the next flush. The test then replays the log up to random points of each period. For each point, the guest boots from the state
+// that a power cut would have left. All acknowledged bytes must be present, and the plans must complete.
 func TestPowerCutsAtAnyWrite(t *testing.T) {
 	tier.Long(t)
-	random := seed(t)
-	b := newBench(t)
-	mirrorThenFour(b)
-	b.logged()
-	b.job.Limit = 24 * storage.MiB
-	b.boot(layoutrun.Kill{})
-	b.holds()
+	for name, plan := range map[string]func(*bench){
+		"mirror": mirrorThenFour,
+		"RAID5": func(b *bench) {
+			b.create(layout.Policy{Tolerance: 1}, "ext4", b.disk(256), b.disk(256), b.disk(256))
+			b.grow(layout.Change{Add: []layout.Disk{b.disk(256)}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			random, b := seed(t), newBench(t)
+			plan(b)
+			b.logged()
+			b.job.Limit, b.job.Linger = 24*storage.MiB, 100
+			b.boot(layoutrun.Kill{})
+			b.holds()
 
-	log, err := layoutrun.OpenLog(b.machine.Disks[1].Path)
-	if err != nil {
-		t.Fatal(err)
+			log, err := layoutrun.OpenLog(b.machine.Disks[1].Path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer log.Close()
+			b.machine.Disks, b.job.Fabric, b.job.Limit, b.job.Linger = b.machine.Disks[:1], "sliced", 0, 0
+			b.keepAll()
+			for _, cut := range b.drawCuts(log, random) {
+				b.cutAt(log, cut, random)
+				b.boot(layoutrun.Kill{})
+				b.holds()
+			}
+		})
 	}
-	defer log.Close()
-	first := 0
-	for first < len(log.Entries) && !isMark(log.Entries[first].Mark, layoutrun.MarkAck, new(uint64)) {
-		first++
-	}
-	if first == len(log.Entries) {
-		t.Fatalf("no write is acknowledged in a log of %d entries", first)
-	}
-	const cuts = 12
-	b.machine.Disks, b.job.Fabric, b.job.Limit = b.machine.Disks[:1], "sliced", 0
-	b.keepAll()
-	for n := range cuts {
-		cut := first + 1 + random.IntN(len(log.Entries)-first)
-		for tries := 0; n%2 == 0 && log.Unflushed(cut) < 8 && tries < 1e5; tries++ { // every second cut loses many writes
-			cut = first + 1 + random.IntN(len(log.Entries)-first)
+}
+
+// drawCuts draws three kinds of points in each period: any, right after an acknowledgement, and with many unflushed writes.
+func (b *bench) drawCuts(log *layoutrun.WriteLog, random *rand.Rand) (cuts []int) {
+	b.t.Helper()
+	isAck := func(e layoutrun.LogEntry) bool { return isMark(e.Mark, layoutrun.MarkAck, new(uint64)) }
+	var growth []int
+	for i, e := range log.Entries {
+		if strings.HasSuffix(e.Mark, ":"+string(b.plans[1].ID)) {
+			growth = append(growth, i)
 		}
-		b.cutAt(log, cut, random)
-		b.boot(layoutrun.Kill{})
-		b.holds()
 	}
+	first, start, end := slices.IndexFunc(log.Entries, isAck), growth[0], growth[len(growth)-1]
+	if first < 0 || first >= start || !slices.ContainsFunc(log.Entries[end:], isAck) {
+		b.t.Fatalf("no write is acknowledged before entry %d, or none after entry %d", start, end)
+	}
+	for _, period := range [][2]int{{first, start}, {start, end}, {start, end}, {end, len(log.Entries)}} {
+		for _, fits := range []func(int) bool{
+			func(int) bool { return true },
+			func(cut int) bool { return isAck(log.Entries[cut-1]) },
+			func(cut int) bool { return log.Unflushed(cut) >= 8 },
+		} {
+			cut := 0
+			for tries := 0; tries == 0 || !fits(cut) && tries < 1e5; tries++ {
+				cut = period[0] + 1 + random.IntN(period[1]-period[0])
+			}
+			cuts = append(cuts, cut)
+		}
+	}
+	return cuts
 }
 
 // TestAReplayKeepsWhatWasFlushed replays a known log. Flushed and write-through data must always survive; other data only sometimes.

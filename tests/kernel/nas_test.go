@@ -82,13 +82,16 @@ for d in a b c; do dd if=/tmp/super$d of=/dev/sd${d}5 bs=4k oflag=direct status=
 echo 1 > /sys/block/sdb/device/delete                               # and a disk is missing
 if [ -x /lib/systemd/systemd-udevd ]; then /lib/systemd/systemd-udevd --daemon; udevadm control --ping; unset DM_DISABLE_UDEV; fi
 before=$(sums)
-disks mount DiskStation > /tmp/said; cat /tmp/said
+not disks mount DiskStation 2> /tmp/said                            # only after a confirmation
+grep 'not stopped cleanly' /tmp/said
+test -z "$(dmsetup ls | grep hfnas)"
+disks mount DiskStation --yes > /tmp/said; cat /tmp/said
 grep 'not stopped cleanly' /tmp/said
 for v in 1 2; do cmp /tmp/cat.jpg /mnt/nas/vg1-volume_$v/cat.jpg; done
 disks unmount
 if [ -e /run/udev/control ]; then                                   # udev takes a member despite the rules
   echo 'ATTR{dm/name}=="hfnas-*-m0", ENV{DM_UDEV_DISABLE_DISK_RULES_FLAG}="0"' > /run/udev/rules.d/13-expose.rules
-  disks mount DiskStation; cmp /tmp/cat.jpg /mnt/nas/vg1-volume_1/cat.jpg; disks unmount
+  disks mount DiskStation --yes; cmp /tmp/cat.jpg /mnt/nas/vg1-volume_1/cat.jpg; disks unmount
   rm /run/udev/rules.d/13-expose.rules
 fi
 echo 1 > /sys/block/sda/device/delete

@@ -50,6 +50,7 @@ plan approve "$(id "$DIR/more.json")" --token serial.HF-0005
 finished "$(id "$DIR/more.json")"
 [ "$(sha256sum < /mnt/media/file)" = "$(cat "$DIR/sum")" ]
 grep -A1 raid5 /proc/mdstat | grep '5/5'
+[ "$(cat /sys/block/md127/md/consistency_policy)" = bitmap ]
 kill $pid; wait $pid
 umount /mnt/media
 echo SCRIPT-OK

@@ -96,14 +96,15 @@ func run(ctx context.Context, argv []string) error {
 
 // Machine is a guest to be booted.
 type Machine struct {
-	Init    string   // the built tests/kernel/guest
-	Memory  int      // MiB
-	Network *Network // nil for none
-	Address string   // the guest's address, with its prefix length
-	Dir     string   // host directory, writable in the guest at the same path
-	Modules []string
-	Disks   []Disk
-	Older   bool // boot the host's Debian UML kernel even if a newer one is available
+	Init       string   // the built tests/kernel/guest
+	Memory     int      // MiB
+	Network    *Network // nil for none
+	Address    string   // the guest's address, with its prefix length
+	Dir        string   // host directory, writable in the guest at the same path
+	Modules    []string
+	Disks      []Disk
+	Parameters []string // more of the kernel's command line
+	Older      bool     // boot the host's Debian UML kernel even if a newer one is available
 }
 
 // Disk is a host file that the guest sees as a disk, starting with /dev/ubda. A guest can have at most 8.
@@ -210,7 +211,7 @@ func (m *Machine) Boot(ctx context.Context, name string, argv, env []string) (*G
 		return nil, err
 	}
 	defer console.Close()
-	cmd := m.kernel(context.WithoutCancel(ctx), append(m.disks(),
+	cmd := m.kernel(context.WithoutCancel(ctx), append(append(m.disks(), m.Parameters...),
 		"mem="+strconv.Itoa(m.Memory)+"M", "umid="+filepath.Base(ctl), "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
 		"init="+m.Init, "guest="+filepath.Join(ctl, "job.json"), "con=null", "con0=null,fd:1", "ssl=null", "quiet", "panic=1",
 		"seccomp=auto")) // kernels before 6.16 lack this option and use ptrace

@@ -54,6 +54,7 @@ func disksMount() *cobra.Command {
 	cmd.Flags().StringVar(&dir, "at", "/mnt/nas", "directory below which the volumes are mounted")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the arrays and volumes")
 	cmd.Flags().BoolVar(&wait, "wait", false, "keep the system from starting arrays, and ask for the disks; use it before you attach them")
+	cmd.Flags().Bool("yes", false, "do not ask before mounting an array that lacks a disk and was not stopped cleanly")
 	cmd.MarkFlagsMutuallyExclusive("wait", "dry-run")
 	console.AddOutputFlag(cmd)
 	return cmd
@@ -74,6 +75,9 @@ func awaitNAS(cmd *cobra.Command, m nas.Machine) error {
 
 func mountNAS(cmd *cobra.Command, m nas.Machine, s *nas.Set, dir string, dryRun bool) error {
 	dir, err := pathid.Abs(dir)
+	if err == nil && !dryRun {
+		err = confirmDirtyArrays(cmd, m, s)
+	}
 	if err == nil && !dryRun {
 		err = m.Mount(cmd.Context(), s, dir)
 	}
@@ -97,6 +101,24 @@ func mountNAS(cmd *cobra.Command, m nas.Machine, s *nas.Set, dir string, dryRun 
 		return fault.New(fault.Precondition, "the %s was only partly mounted: see the output above for the reason", s)
 	}
 	return nil
+}
+
+// confirmDirtyArrays asks before the files of an array with a write hole are mounted, because a copy of them can be wrong without an error.
+func confirmDirtyArrays(cmd *cobra.Command, m nas.Machine, s *nas.Set) error {
+	i := slices.IndexFunc(s.Arrays, func(a *nas.Array) bool { return a.Warning != "" })
+	if yes, _ := cmd.Flags().GetBool("yes"); yes || i < 0 {
+		return nil
+	}
+	if err := m.Check(s); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "array %s: %s. They read without an error.\n"+
+		"If the missing disk still works, attach it first. Otherwise %s, and compare the copied files with a backup.\n",
+		s.Arrays[i].Name, s.Arrays[i].Warning, console.RepeatWithYes(cmd))
+	if console.AgreesToPreview(cmd) {
+		return nil
+	}
+	return console.Unconfirmed(cmd)
 }
 
 // pickNAS returns the set of NAS disks that args names, or the only set if args is empty.

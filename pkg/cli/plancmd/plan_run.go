@@ -202,30 +202,6 @@ func approvePlanLocally(records ledger.Ledger, p plan.Plan, token string) error 
 	return records.Approve(p, token)
 }
 
-func planActivate() *cobra.Command {
-	return &cobra.Command{
-		Use: "activate NAME", Short: "Start a storage stack after a boot: arrays, volume and mount",
-		Long:    "The agent does this automatically.",
-		Example: "  holdfast plan activate media",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := machineOf(cmd)
-			if err != nil {
-				return err
-			}
-			last, exists, err := m.Ledger.Last(args[0])
-			if err != nil {
-				return err
-			}
-			if !exists {
-				return fault.New(fault.NotFound,
-					"no plan in %s has created a storage stack named %s: check the name and --data-dir", m.Ledger.Dir, args[0])
-			}
-			return m.BringUp(cmd.Context(), last)
-		},
-	}
-}
-
 // find returns one plan.
 func (k *planManager) find(ctx context.Context, id plan.ID) (agentapi.Plan, error) {
 	list, err := k.Plans(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/md"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
 	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -52,6 +53,10 @@ func (s Sight) Checks() []health.Check {
 		case a.Array.Degraded > 0:
 			add(codes.ArrayDegraded, health.Warn, "", "array %s of stack %s is missing %d of %d members: %s",
 				a.Name, a.Stack, a.Array.Degraded, a.Array.Disks, describeRedundancy(a))
+		}
+		if a.Array.Consistency == md.PolicyPPL {
+			add(codes.ArrayParityLog, health.Warn, "holdfast explain "+string(codes.ArrayParityLog),
+				"array %s of stack %s still has a partial parity log, so a power cut can lose synced writes", a.Name, a.Stack)
 		}
 		if a.Runs && a.Array.Mismatches > 0 && !a.Array.Busy() && a.Want.Level != layout.RAID1 { // md also counts a mirror's in-flight writes
 			add(codes.ArrayMismatch, health.Warn, "holdfast explain "+string(codes.ArrayMismatch),

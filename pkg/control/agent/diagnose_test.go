@@ -56,6 +56,7 @@ func TestWhatIsSeenIsSaid(t *testing.T) {
 		"a disk fails":         {agent.Sight{Inventory: inventory, Health: health(smart.Failing)}, "HF-DISK-FAILING"},
 		"a disk is worn":       {agent.Sight{Inventory: inventory, Health: health(smart.Worn)}, "HF-DISK-WORN"},
 		"a disk is gone":       {agent.Sight{Missing: []agent.Missing{{Stack: "media", Disk: "D1"}}}, "HF-DISK-GONE"},
+		"a parity log":         {agent.Sight{Arrays: array(md.Array{UUID: "u", Consistency: md.PolicyPPL})}, "HF-ARRAY-PARITY-LOG"},
 		"an array is down":     {agent.Sight{Arrays: array(md.Array{})}, "HF-ARRAY-DOWN"},
 		"an array lacks one":   {agent.Sight{Arrays: array(md.Array{UUID: "u", Degraded: 1, Disks: 3})}, "HF-ARRAY-DEGRADED"},
 		"parity is wrong":      {agent.Sight{Arrays: array(md.Array{UUID: "u", Mismatches: 8, Action: "idle"})}, "HF-ARRAY-MISMATCH"},

@@ -258,7 +258,7 @@ func (m *Monitor) arrays(s *Sight) error {
 		}
 		for _, want := range one.Arrays {
 			a := ArraySight{Stack: one.Name, Name: want.Name, Want: want}
-			if i := slices.IndexFunc(running, func(x md.Array) bool { return x.UUID == want.UUID }); i >= 0 {
+			if i := slices.IndexFunc(running, func(x md.Array) bool { return x.UUID == want.UUID && x.Running() }); i >= 0 {
 				a.Runs, a.Array = true, running[i]
 				a.Failed = faultyDisks(running[i], s.Inventory.Disks)
 			}

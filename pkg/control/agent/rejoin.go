@@ -17,7 +17,7 @@ func (a *Agent) rejoin(ctx context.Context) {
 	for name := range stacks {
 		err := a.Ledger.OfStack(name, func(s stack.Stack) error { return a.complete(ctx, s) })
 		if a.isNewError("disks of "+name, err) {
-			a.Log.Error("cannot re-add a disk to its storage stack", logging.KeyName, name, logging.KeyError, err)
+			a.Log.Error("cannot re-add a disk or a bitmap to a storage stack", logging.KeyName, name, logging.KeyError, err)
 		}
 	}
 }

@@ -2,14 +2,14 @@ package md
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
 // Creation describes a new array.
@@ -19,9 +19,7 @@ type Creation struct {
 	Component  storage.Bytes
 	DataOffset storage.Bytes
 	Chunk      storage.Bytes // for raid5 and raid6 only
-	// Consistency is the initial consistency policy, "resync" or "bitmap". For a partial parity log, call Protect once the array is in
-	// sync.
-	Consistency string
+	Bitmap     bool          // whether the array gets a write-intent bitmap
 	// AssumeClean skips the initial sync. Use it only if all members read as zeros.
 	AssumeClean bool
 	Members     []string // the members' device paths
@@ -52,10 +50,9 @@ func (t Tool) Create(ctx context.Context, c Creation) error {
 	if c.Level != "raid1" {
 		args = append(args, "--chunk="+kib(c.Chunk))
 	}
-	switch c.Consistency {
-	case "bitmap":
+	if c.Bitmap {
 		args = append(args, "--bitmap=internal")
-	default:
+	} else {
 		args = append(args, "--bitmap=none")
 	}
 	if c.AssumeClean {
@@ -121,58 +118,31 @@ func (t Tool) Widen(ctx context.Context, a Array, component storage.Bytes) error
 	return t.manage(ctx, a, "widen", "--grow", a.Path(), "--size="+kib(component))
 }
 
-// Protect changes the consistency policy to resync, bitmap or ppl. It removes the current one first.
-func (t Tool) Protect(ctx context.Context, a Array, policy string) error {
-	if err := t.ResumeWrites(a); err != nil || a.Consistency == policy {
+// AddBitmap gives an idle array a write-intent bitmap, unless it has one. It removes a partial parity log first. If it is interrupted in
+// between, the array has neither, and is resynced in full after a crash.
+func (t Tool) AddBitmap(ctx context.Context, a Array) error {
+	if err := t.ResumeWrites(a); err != nil || a.Consistency == PolicyBitmap {
 		return err
 	}
-	switch a.Consistency {
-	case "bitmap":
-		if err := t.manage(ctx, a, "remove the bitmap of", "--grow", a.Path(), "--bitmap=none"); err != nil {
-			return err
-		}
-	case "ppl":
+	if a.Consistency == PolicyPPL {
 		if err := t.removeLog(ctx, a); err != nil {
 			return err
 		}
+		if _, err := t.Settle(ctx, a); err != nil {
+			return err
+		}
 	}
-	switch policy {
-	case "bitmap":
-		return t.manage(ctx, a, "add a bitmap to", "--grow", a.Path(), "--bitmap=internal")
-	case "ppl":
-		return t.addLog(a)
-	}
-	return nil
+	return t.manage(ctx, a, "add a bitmap to", "--grow", a.Path(), "--bitmap=internal")
 }
 
-// Assemble starts an array from the given members, even in the middle of a reshape, and leaves out stale members. If any member that was
-// present when the array last ran is missing, Assemble returns ErrMissing and does not start the array.
-func (t Tool) Assemble(ctx context.Context, name, uuid string, devices []string) error {
-	err := t.assemble(ctx, name, uuid, devices)
-	if command.ExitCode(err) == 1 { // mdadm(8), exit status and --run
-		err = errors.Join(ErrMissing, err)
-	}
-	if err != nil {
-		return fmt.Errorf("assemble array %s: %w", name, err)
-	}
-	return nil
-}
-
-// ErrMissing reports that an array was not started because some members that were present when it last ran are missing.
-var ErrMissing = errors.New("some member disks of the array are missing that were present when it last ran")
-
-// AssembleWithout starts an array without its missing members. md refuses if too many are missing. The remaining members may be stale, and
-// nothing stored on them reveals that.
-func (t Tool) AssembleWithout(ctx context.Context, name, uuid string, devices []string) error {
-	if err := t.assemble(ctx, name, uuid, devices, "--run"); err != nil {
-		return fmt.Errorf("assemble array %s without its missing members: %w", name, err)
-	}
-	return nil
-}
-
-func (t Tool) assemble(ctx context.Context, name, uuid string, devices []string, options ...string) error {
-	args := append([]string{"--assemble", t.node(name, uuid), "--uuid=" + uuid}, devices...)
-	return t.explainRefusal(t.mdadm(ctx, append(args, options...)...), devices)
+// Settle returns an array's state once md has decided whether to sync it. After any change, the array looks busy for a moment.
+func (t Tool) Settle(ctx context.Context, a Array) (now Array, err error) {
+	deadline := time.Now().Add(2 * time.Second) // a sync that waits for another array on the same disks never shows progress
+	err = wait.Until(ctx, 10*time.Millisecond, func() (bool, error) {
+		now, err = t.Find(a.UUID)
+		return !now.Busy() || now.Total > 0 || time.Now().After(deadline), err
+	})
+	return now, err
 }
 
 // Writable takes an array out of the auto-read-only state. In that state, md would not start syncing until the first write.

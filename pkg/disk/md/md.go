@@ -56,9 +56,19 @@ type Array struct {
 	Consistency string // the sysfs attribute consistency_policy
 	Mismatches  int64  // sectors that the last check found unequal
 	Members     []Member
-	// WritesBlocked is true while Protect removes a parity log, or if it was killed meanwhile. See ResumeWrites.
+	// WritesBlocked is true while AddBitmap removes a parity log. See ResumeWrites.
 	WritesBlocked bool
 }
+
+// The values of Array.Consistency.
+const (
+	PolicyResync = "resync"
+	PolicyBitmap = "bitmap"
+	PolicyPPL    = "ppl"
+)
+
+// Running reports whether the array was started. One that udev could not start keeps its members, and may show its UUID.
+func (a Array) Running() bool { return a.State != "inactive" }
 
 // Busy reports whether the array is syncing, reshaping or scrubbing, or is about to.
 func (a Array) Busy() bool { return a.Action != "idle" && a.Action != "frozen" && a.Action != "" }
@@ -101,15 +111,15 @@ func (t Tool) Arrays() ([]Array, error) {
 	return list, nil
 }
 
-// Find returns the array with the given UUID, or fault.NotFound if the kernel has no such array. It returns ErrOldKernel if the kernel
-// does not show the UUIDs of its arrays.
+// Find returns the running array with the given UUID, or fault.NotFound if the kernel has none. It returns ErrOldKernel if the kernel does
+// not show the UUIDs of its arrays.
 func (t Tool) Find(uuid string) (Array, error) {
 	list, err := t.Arrays()
 	if err != nil {
 		return Array{}, err
 	}
 	for _, a := range list {
-		if a.UUID == uuid {
+		if a.UUID == uuid && a.Running() {
 			t.ensureNode(a)
 			return a, nil
 		}

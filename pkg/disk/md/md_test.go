@@ -3,12 +3,9 @@ package md
 import (
 	"context"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
-	"hash/crc32"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -102,10 +99,10 @@ func TestWhatMdadmIsTold(t *testing.T) {
 	for _, err := range []error{
 		tool.Create(ctx, Creation{
 			Name: "hf-x-1", UUID: uuid, Level: "raid5", Component: storage.GiB, DataOffset: storage.MiB, Chunk: 64 * storage.KiB,
-			Consistency: "bitmap", AssumeClean: true, Members: []string{"/dev/a", "/dev/b"},
+			Bitmap: true, AssumeClean: true, Members: []string{"/dev/a", "/dev/b"},
 		}),
 		tool.Reshape(ctx, a, "raid5", 4), tool.Reshape(ctx, a, "raid1", 3), tool.Replace(ctx, a, "/dev/a", "/dev/b"),
-		tool.Protect(ctx, a, "resync"), tool.Protect(ctx, a, "bitmap"),
+		tool.AddBitmap(ctx, a), tool.AddBitmap(ctx, Array{Device: "md126", Consistency: PolicyResync}),
 	} {
 		if err != nil {
 			t.Fatal(err)
@@ -117,29 +114,35 @@ func TestWhatMdadmIsTold(t *testing.T) {
 		"mdadm --grow /dev/md127 --raid-devices=4 --level=raid5",
 		"mdadm --grow /dev/md127 --raid-devices=3",
 		"mdadm /dev/md127 --replace /dev/a --with /dev/b",
-		"mdadm --grow /dev/md127 --bitmap=none",
+		"mdadm --grow /dev/md126 --bitmap=internal",
 	}
 	if diff := cmp.Diff(want, r.lines); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestAnEmptyLogIsOneThatTheKernelTakes(t *testing.T) {
-	header, err := emptyLog(uuid)
-	if err != nil || len(header) != 4096 {
-		t.Fatal(err)
-	}
-	sum := binary.LittleEndian.Uint32(header[checksumAt:])
-	binary.LittleEndian.PutUint32(header[checksumAt:], 0)
-	if crc32.Checksum(header, crc32.MakeTable(crc32.Castagnoli)) != sum {
-		t.Error("the checksum is not over the header with no checksum")
-	}
-	id, _ := hex.DecodeString(strings.ReplaceAll(uuid, "-", ""))
-	if binary.LittleEndian.Uint32(header[signatureAt:]) != crc32.Checksum(id, crc32.MakeTable(crc32.Castagnoli)) {
-		t.Error("the signature is not that of the UUID")
-	}
-	if _, err := emptyLog("1234"); !errors.Is(err, fault.Invalid) {
-		t.Error(err)
+func TestDirtyDegraded(t *testing.T) {
+	for _, c := range []struct {
+		name                              string
+		level, disks, present, recovering int
+		dirty, want                       bool
+	}{
+		{"a RAID5 lacks a disk", 5, 3, 2, 0, true, true},
+		{"a RAID5 was being rebuilt", 5, 3, 3, 1, true, true},
+		{"a RAID6 lacks a disk", 6, 4, 3, 0, true, true},
+		{"it was stopped cleanly", 5, 3, 2, 0, false, false},
+		{"it is complete", 5, 3, 3, 0, true, false},
+		{"too many disks are missing", 5, 3, 1, 0, true, false},
+		{"a mirror has no parity", 1, 2, 1, 0, true, false},
+		{"no disk is present", 5, 3, 0, 0, true, false},
+	} {
+		var members []memberState
+		for i := range c.present {
+			members = append(members, memberState{level: c.level, disks: c.disks, dirty: c.dirty, recovering: i < c.recovering})
+		}
+		if got := isDirtyDegraded(members); got != c.want {
+			t.Errorf("%s: got %t", c.name, got)
+		}
 	}
 }
 
@@ -153,6 +156,9 @@ func FuzzParseSuperblock(f *testing.F) {
 		}
 		if n := parseEvents(data); n != 0 && parseSuperblock(data) == "" {
 			t.Fatalf("%d events without a superblock", n)
+		}
+		if _, ok := parseState(data); ok && parseSuperblock(data) == "" {
+			t.Fatal("a state without a superblock")
 		}
 		if n, ok := parseNumber(data); ok && hasSlot(data, n) && len(data) < rolesAt {
 			t.Fatalf("device %d has a place in a superblock that ends before", n)

@@ -2,91 +2,25 @@ package md
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 )
 
-// The position of the partial parity log (PPL) on each member, in 512-byte sectors from the member's start. mdadm puts the PPL directly
-// after the superblock, and fails ("Not enough space to add ppl") if the bad block log occupies that space. Every member has a bad block
-// log unless mdadm.conf(5) disables it. The kernel accepts any position before the data (Documentation/admin-guide/md.rst, ppl_sector and
-// ppl_size).
-//
-// The PPL is 1 MiB long, as with mdadm, and starts after everything that mdadm puts before the data. The bad block log is at sector 24, 144
-// or 272, depending on the member's size, or at sector 2064 on a member that is added while the array has a PPL (mdadm: super1.c,
-// write_init_super1, choose_bm_space).
-const (
-	logAt     = 4096
-	logLength = 2048
-)
-
-// The layout of the log's header (linux/raid/md_p.h, struct ppl_header): 512 reserved bytes of 0xff, the signature, 4 bytes of padding, an
-// 8-byte generation, the number of entries, and the checksum. The signature and the checksum are both CRC-32C; the signature is computed
-// over the array's UUID (drivers/md/raid5-ppl.c, ppl_init_log).
-const (
-	logHeader   = 4096
-	signatureAt = 512
-	checksumAt  = 532
-)
-
-// emptyLog returns the header of a log without entries.
-func emptyLog(uuid string) ([]byte, error) {
-	id, err := hex.DecodeString(strings.ReplaceAll(uuid, "-", ""))
-	if err != nil || len(id) != 16 {
-		return nil, fault.New(fault.Invalid, "the array UUID must be 32 hexadecimal digits, not %q", uuid)
-	}
-	table := crc32.MakeTable(crc32.Castagnoli)
-	buf := make([]byte, logHeader)
-	for i := range signatureAt {
-		buf[i] = 0xff
-	}
-	binary.LittleEndian.PutUint32(buf[signatureAt:], crc32.Checksum(id, table))
-	binary.LittleEndian.PutUint32(buf[checksumAt:], crc32.Checksum(buf, table))
-	return buf, nil
-}
-
-// addLog adds a partial parity log to an array that is in sync. It writes an empty log to each member, then enables the log in the kernel.
-func (t Tool) addLog(a Array) error {
-	header, err := emptyLog(a.UUID)
-	if err != nil {
-		return err
-	}
-	for _, m := range a.Members {
-		if err := t.addMemberLog(a, m, header); err != nil {
-			return fmt.Errorf("add a partial parity log (PPL) to array %s: %w", a.Device, err)
-		}
-	}
-	return t.set(a.Device, "consistency_policy", "ppl")
-}
-
-func (t Tool) addMemberLog(a Array, m Member, header []byte) error {
-	r := &attributes{dir: filepath.Join(t.Sys, "block", a.Device, "md", "dev-"+m.Device)}
-	data := r.number("offset")
-	if r.err != nil {
-		return fault.New(fault.Unsupported, "read the data offset of %s: %v", m.Device, r.err)
-	}
-	if data < logAt+logLength {
-		return fault.New(fault.Unsupported, "the data on %s starts at sector %d, so there is no space for a partial parity log", m.Device, data)
-	}
-	if err := writeAt("/dev/"+m.Device, header, logAt*512); err != nil {
-		return err
-	}
-	if err := t.set(a.Device, "dev-"+m.Device+"/ppl_sector", strconv.Itoa(logAt)); err != nil {
-		return err
-	}
-	return t.set(a.Device, "dev-"+m.Device+"/ppl_size", strconv.Itoa(logLength))
-}
+// Earlier versions gave every RAID5 a partial parity log (PPL). With it, md acknowledges a flush before the members have flushed
+// (drivers/md/raid5-ppl.c, ppl_handle_flush_request), so a power cut loses synced writes. The log can also contain entries from before a
+// reshape, and the kernel crashes when it replays those. This file removes the log from a running array; assemble removes it from a stopped
+// one.
 
 const (
 	// allSectors is beyond the end of any array. No other program writes this number to suspend_hi.
@@ -101,21 +35,78 @@ const (
 func (t Tool) removeLog(ctx context.Context, a Array) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	a.WritesBlocked = true
-	err := t.set(a.Device, "suspend_lo", "0")
+	err := t.withWritesBlocked(ctx, a, func() error {
+		if err := t.drain(ctx, a); err != nil {
+			return err
+		}
+		return t.set(a.Device, "consistency_policy", PolicyResync)
+	})
+	if err != nil {
+		return fmt.Errorf("remove the parity log of array %s: %w", a.Device, err)
+	}
+	return nil
+}
+
+// withWritesBlocked calls do while the array starts no write. The writes resume even if this process is killed.
+func (t Tool) withWritesBlocked(ctx context.Context, a Array, do func() error) error {
+	gate, err := t.lockGate(a)
+	if err != nil {
+		return err
+	}
+	defer gate.Close()
+	stopGuard, err := startGuard(ctx, gate.File)
+	if err != nil {
+		return fmt.Errorf("start the process that unblocks writes: %w", err)
+	}
+	err = t.set(a.Device, "suspend_lo", "0")
 	if err == nil {
 		err = t.set(a.Device, "suspend_hi", allSectors)
 	}
 	if err == nil {
-		err = t.drain(ctx, a)
+		err = do()
 	}
-	if err == nil {
-		err = t.set(a.Device, "consistency_policy", "resync")
+	return errors.Join(err, t.set(a.Device, "suspend_hi", "0"), stopGuard())
+}
+
+// lockGate opens the attribute that blocks an array's writes. Its lock keeps one process from unblocking the writes that another process
+// needs blocked. It returns fault.Busy if another process has the lock.
+func (t Tool) lockGate(a Array) (*filelock.File, error) {
+	gate, err := filelock.Open(filepath.Join(t.Sys, "block", a.Device, "md", "suspend_hi"), os.O_WRONLY, 0)
+	if err != nil {
+		return nil, err
 	}
-	if err = errors.Join(err, t.ResumeWrites(a)); err != nil {
-		return fmt.Errorf("remove the parity log of array %s: %w", a.Device, err)
+	if err := gate.TryLock(filelock.Exclusive); err != nil {
+		return nil, errors.Join(fmt.Errorf("another process is changing array %s: %w", a.Device, err), gate.Close())
 	}
-	return nil
+	return gate, nil
+}
+
+// startGuard starts a process that writes 0 to the gate as soon as stop is called or this process dies. The kernel has no such mechanism.
+// tail prints its last line only at the end of its input, and it shares the gate's lock until it exits.
+func startGuard(ctx context.Context, gate *os.File) (stop func() error, err error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	guard, running := errgroup.WithContext(ctx)
+	stop = func() error { return errors.Join(w.Close(), guard.Wait()) }
+	if _, err := w.WriteString("0\n"); err != nil {
+		return nil, errors.Join(err, stop())
+	}
+	input := int(r.Fd())
+	guard.Go(func() error {
+		_, err := command.Steady{}.Run(ctx, command.Cmd{Name: "tail", Args: []string{"-n", "1"}, Stdin: r, Stdout: gate})
+		return err
+	})
+	err = wait.Until(running, time.Millisecond, func() (bool, error) { // the process is running once it has read the line
+		unread, err := unix.IoctlGetInt(input, unix.TIOCINQ)
+		return unread == 0, err
+	})
+	if err != nil {
+		return nil, errors.Join(err, stop())
+	}
+	return stop, nil
 }
 
 // drain waits for the stripes, and then for the cache flushes that they have started. No counter shows those, but a disk completes them
@@ -135,23 +126,19 @@ func (t Tool) drain(ctx context.Context, a Array) error {
 	return err
 }
 
-// ResumeWrites unblocks the writes of an array after a process was killed in Protect. It does nothing to other arrays.
+// ResumeWrites unblocks the writes of an array if a process was killed together with its guard while it removed the log. It does nothing to
+// other arrays.
 func (t Tool) ResumeWrites(a Array) error {
 	if !a.WritesBlocked {
 		return nil
 	}
-	return t.set(a.Device, "suspend_hi", "0")
-}
-
-// writeAt writes to a device synchronously.
-func writeAt(device string, data []byte, at storage.Bytes) error {
-	f, err := os.OpenFile(device, os.O_WRONLY|os.O_SYNC, 0)
+	gate, err := t.lockGate(a)
+	if errors.Is(err, fault.Busy) {
+		return nil // that process unblocks them
+	}
 	if err != nil {
-		return fmt.Errorf("write parity log: %w", err)
+		return err
 	}
-	if _, err := f.WriteAt(data, int64(at)); err != nil {
-		f.Close()
-		return fmt.Errorf("write partial parity log (PPL) to %s: %w", device, err)
-	}
-	return f.Close()
+	defer gate.Close()
+	return t.set(a.Device, "suspend_hi", "0")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 
@@ -16,14 +17,49 @@ import (
 const (
 	superblockAt    = 4096
 	superblockMagic = 0xa92b4efc
+	featuresAt      = 8
 	setUUIDAt       = 16
+	levelAt         = 72
+	disksAt         = 92
 	numberAt        = 160 // the device's number in the array
 	eventsAt        = 200
+	resyncAt        = 208    // the array is in sync below this sector
 	devicesAt       = 220    // how many roles follow
 	blockSizeAt     = 224    // the logical block size; zero before Linux 6.19
 	rolesAt         = 256    // the roles, 2 bytes per device number
 	maxSlotRole     = 0xff00 // higher roles are not slots: a spare, a journal, a faulty device
 )
+
+// Bits of the superblock's features.
+const (
+	featureRecovering = 2
+	featureLog        = 1024 | 2048 // MD_FEATURE_PPL, MD_FEATURE_MULTIPLE_PPLS
+)
+
+// memberState is the state of a member and its array when the member's superblock was written.
+type memberState struct {
+	device       string
+	level, disks int
+	events       uint64
+	dirty        bool // writes were in flight, or a resync had not finished
+	hasLog       bool // the array has a partial parity log
+	hasSlot      bool
+	recovering   bool // the member has only a part of its data
+}
+
+// parseState returns false if buf is not a superblock.
+func parseState(buf []byte) (memberState, bool) {
+	number, ok := parseNumber(buf)
+	if !ok || len(buf) < rolesAt {
+		return memberState{}, false
+	}
+	word := func(at int) uint32 { return binary.LittleEndian.Uint32(buf[at:]) }
+	return memberState{
+		level: int(word(levelAt)), disks: int(word(disksAt)), events: parseEvents(buf), hasSlot: hasSlot(buf, number),
+		dirty:  binary.LittleEndian.Uint64(buf[resyncAt:]) != math.MaxUint64,
+		hasLog: word(featuresAt)&featureLog != 0, recovering: word(featuresAt)&featureRecovering != 0,
+	}, true
+}
 
 // superblockUUID reads the array's UUID from a member.
 func superblockUUID(device string) (string, error) {

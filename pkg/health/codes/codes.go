@@ -57,6 +57,7 @@ const (
 	ArrayDown       Code = "HF-ARRAY-DOWN"
 	ArrayDegraded   Code = "HF-ARRAY-DEGRADED"
 	ArrayMismatch   Code = "HF-ARRAY-MISMATCH"
+	ArrayParityLog  Code = "HF-ARRAY-PARITY-LOG"
 	PlanStopped     Code = "HF-PLAN-STOPPED"
 	StackDown       Code = "HF-STACK-DOWN"
 	WritesStalled   Code = "HF-WRITES-STALLED"

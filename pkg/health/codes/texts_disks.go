@@ -37,8 +37,9 @@ func stackTexts() map[Code]Text {
 			Meaning:  "An array of a storage stack is not running, or the agent could not read the state of the arrays.",
 			Impact:   "If one array is missing, the stack's volume cannot be used. The data is on the disks and is not modified.",
 			Diagnose: "`cat /proc/mdstat`. `holdfast disks list` shows which disks are present.",
-			Fix:      "Reconnect the missing disks, then run `holdfast plan activate STACK`.",
-			Verify:   "`holdfast agent status` shows no HF-ARRAY-DOWN.",
+			Fix: "Reconnect the missing disks, then run `holdfast plan activate STACK`. If a disk has died in a power cut, that command " +
+				"explains the risk of starting without it, and asks.",
+			Verify: "`holdfast agent status` shows no HF-ARRAY-DOWN.",
 		},
 		ArrayDegraded: {
 			Meaning:  "A RAID array is missing a disk, or is resyncing a disk that was missing.",
@@ -47,6 +48,13 @@ func stackTexts() map[Code]Text {
 			Fix: "If the array is resyncing, wait. Otherwise reconnect the disk, or replace it: `holdfast plan " +
 				"grow STACK --step replace:OLD=NEW`.",
 			Verify: "`holdfast agent status` shows no HF-ARRAY-DEGRADED.",
+		},
+		ArrayParityLog: {
+			Meaning:  "A RAID5 that an earlier version created still has a partial parity log (PPL).",
+			Impact:   "A power cut can lose writes that were synced. If the array has grown, the kernel can also crash at the next boot.",
+			Diagnose: "`cat /proc/mdstat` shows whether the array lacks a disk, resyncs or is scrubbed. The agent's log has other causes.",
+			Fix: "Replace a missing disk, or wait for the resync or scrub. The agent then exchanges the log for a bitmap within a minute, " +
+				"while the stack stays in use.",
 		},
 		ArrayMismatch: {
 			Meaning: "The last scrub of an array found parity that does not match the data.",

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stacksteps"
 	"github.com/holdfast-storage/holdfast/tests/kernel/layoutdisks"
@@ -50,6 +52,7 @@ type guest struct {
 	load    *layoutload.Background
 	report  layoutrun.Report
 	appends int
+	acked   atomic.Int64 // counted only on logged disks
 	disks   *layoutdisks.Disks
 	pulled  bool
 	broken  int
@@ -148,8 +151,14 @@ func (g *guest) plan(ctx context.Context, name string) error {
 	fmt.Printf("%s: %s in %.1f s: %v\n", name, p.What, time.Since(start).Seconds(), err)
 	if err == nil {
 		g.begin(ctx, p)
+		err = g.linger(ctx)
 	}
 	return err
+}
+
+func (g *guest) linger(ctx context.Context) error {
+	want := g.acked.Load() + int64(g.job.Linger)
+	return wait.Until(ctx, 10*time.Millisecond, func() (bool, error) { return g.acked.Load() >= want, nil })
 }
 
 // begin starts the load once the file system is mounted.
@@ -165,7 +174,10 @@ func (g *guest) begin(ctx context.Context, p plan.Plan) {
 func (g *guest) loader(s stack.Stack) layoutload.Load {
 	load := layoutload.Load{Dir: s.Volume.MountPoint, Acks: g.dir, Rate: g.job.Rate}
 	if g.job.Fabric == "logged" {
-		load.Acked = func(version uint64) error { return layoutdisks.Mark(fmt.Sprintf(layoutrun.MarkAck, version)) }
+		load.Acked = func(version uint64) error {
+			g.acked.Add(1)
+			return layoutdisks.Mark(fmt.Sprintf(layoutrun.MarkAck, version))
+		}
 	}
 	return load
 }

@@ -24,6 +24,8 @@ type Job struct {
 	Rate  int           // writes per second
 	Limit storage.Bytes // md's speed limit in bytes per second; 0 for none
 	Kill  Kill
+	// Linger is the number of writes that the guest waits for after each plan.
+	Linger int
 	// Fabric selects the kind of disks. "" uses the kernel's disks directly. "cached" uses files behind a cache that a crash empties.
 	// "breakable" puts a device-mapper table between each disk and the kernel's disk. "sliced" uses ranges of the kernel's first disk.
 	// "logged" is like "sliced" and logs every write on the kernel's second disk (dm-log-writes).

@@ -48,6 +48,8 @@ type Machine struct {
 	More executor.Registry
 	// Warn receives errors that do not stop the work. It may be nil.
 	Warn func(error)
+	// AcceptWriteHole is the user's confirmation to start arrays despite md.ErrDirtyDegraded.
+	AcceptWriteHole bool
 	// Interval is how often md is polled. 0 means the default.
 	Interval time.Duration
 }
@@ -149,22 +151,37 @@ func (m *Machine) BringUp(ctx context.Context, p plan.Plan) error {
 	err = errors.Join(bringUp(ctx, stacks, p), m.Ledger.OfStack(name, func(s stack.Stack) error { return stacks.Lacks(ctx, s) }))
 	if err == nil {
 		m.warn(m.writeDescription(ctx, stacks, name))
+		m.warn(m.replaceParityLogs(ctx, p))
 	}
 	return err
+}
+
+func (m *Machine) replaceParityLogs(ctx context.Context, p plan.Plan) error {
+	s, err := stack.During(p)
+	if err != nil {
+		return err
+	}
+	return m.stacks(nil).ReplaceParityLogs(ctx, s)
+}
+
+// DirtyDegraded returns the names of a stack's stopped arrays that start only with AcceptWriteHole.
+func (m *Machine) DirtyDegraded(ctx context.Context, s stack.Stack) ([]string, error) {
+	return m.stacks(nil).DirtyDegraded(ctx, s)
 }
 
 // Remember stores an array's event count. This prevents the array from later being started from only the members that are absent now, whose
 // data is stale.
 func (m *Machine) Remember(a md.Array) error { return m.stacks(nil).Remember(a) }
 
-// Rejoin re-adds returned members to the arrays of a stack, and returns their devices. No plan may be running on the stack.
+// Rejoin re-adds returned members to the arrays of a stack, and returns their devices. Arrays that have become complete and idle since
+// BringUp lose their parity log. No plan may be running on the stack.
 func (m *Machine) Rejoin(ctx context.Context, s stack.Stack) ([]string, error) {
 	stacks := m.stacks(nil)
 	added, err := stacks.Rejoin(ctx, s)
 	if len(added) > 0 {
 		m.warn(m.writeDescription(ctx, stacks, s.Name))
 	}
-	return added, err
+	return added, errors.Join(err, stacks.ReplaceParityLogs(ctx, s))
 }
 
 func bringUp(ctx context.Context, stacks *stacksteps.Machine, p plan.Plan) error {
@@ -178,7 +195,7 @@ func bringUp(ctx context.Context, stacks *stacksteps.Machine, p plan.Plan) error
 // stacks returns a stacksteps.Machine that stores the event counts of its arrays next to the journals.
 func (m *Machine) stacks(limit func() storage.Bytes) *stacksteps.Machine {
 	s := stacksteps.New(m.Devices, command.Steady{}, limit)
-	s.Events = filepath.Join(m.Ledger.Dir, "events")
+	s.Events, s.AcceptWriteHole = filepath.Join(m.Ledger.Dir, "events"), m.AcceptWriteHole
 	if m.Interval > 0 {
 		s.Interval = m.Interval
 	}

@@ -326,8 +326,7 @@ func (w *stepPlanner) finish(rate storage.Bytes) {
 		w.step.Forecast++
 	}
 	if w.step.WriteHole {
-		w.step.Notes = append(w.step.Notes, "while md reshapes it keeps no partial parity log: a power cut together with the loss of a disk "+
-			"can lose data; run it on a UPS, with a backup")
+		w.step.Notes = append(w.step.Notes, "a power cut together with the loss of a disk can lose data; run it on a UPS, with a backup")
 	}
 	for _, d := range w.Disks {
 		if free := w.Free(d); free > 0 {

@@ -124,7 +124,7 @@ func (s *Stack) deriveLayout(p plan.Plan, after Stack) {
 }
 
 // Close plans the cleanup after an abandoned plan. Space that the arrays have gained is passed on to the layers above them, and complete
-// arrays get their consistency policy back. The receiver is the result of Abandon, and parent is the stack that the plan was based on.
+// arrays get their bitmap. The receiver is the result of Abandon, and parent is the stack that the plan was based on.
 // Close returns false if there is nothing to do.
 func (s Stack) Close(parent Stack, whole func(Array) bool, rate storage.Bytes) (plan.Plan, bool, error) {
 	b := &builder{Stack: s.clone(), rate: rate, survives: s.Layout.Survives(), reported: parent.Capacity(), inGroup: map[string]Array{}}
@@ -134,7 +134,7 @@ func (s Stack) Close(parent Stack, whole func(Array) bool, rate storage.Bytes) (
 	}
 	for i, a := range s.Arrays {
 		if whole(a) {
-			b.setConsistency(i, consistency(a.Level))
+			b.addBitmap(i)
 		}
 	}
 	if s.Capacity() != parent.Capacity() {

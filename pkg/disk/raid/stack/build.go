@@ -216,9 +216,6 @@ func (b *builder) create(index int, s layout.Slice, zeroed bool) {
 		Name: fmt.Sprintf(NamePrefix+"%s-%d", b.Name, index+1), UUID: b.deriveUUID(fmt.Sprintf("array/%d", index+1)),
 		Level: s.Level, Size: s.Size, Consistency: consistency(s.Level),
 	}
-	if a.Consistency == PPL {
-		a.Consistency = Resync // this policy applies until the array is in sync
-	}
 	b.Arrays = append(b.Arrays, a)
 	at := len(b.Arrays) - 1
 	for _, id := range s.Members {
@@ -233,7 +230,6 @@ func (b *builder) create(index int, s layout.Slice, zeroed bool) {
 		step.Sync, step.Passes = s.Size, 1
 	}
 	b.add(step, ArrayArgs{After: b.array(at), Zeroed: zeroed})
-	b.setConsistency(at, consistency(s.Level))
 }
 
 // array returns a copy of array i.
@@ -251,8 +247,7 @@ func disksOf(a Array) []plan.DiskID {
 	return list
 }
 
-// change replaces or adds members. An array with a partial parity log cannot be reshaped (md's raid5_start_reshape returns EINVAL), so the
-// log is disabled during the reshape.
+// change replaces or adds members.
 func (b *builder) change(op layout.Operation) {
 	i := op.Slice - 1
 	var joins []Partition
@@ -260,7 +255,7 @@ func (b *builder) change(op layout.Operation) {
 		joins = append(joins, b.partition(id, op.Slice, b.Arrays[i].Size))
 	}
 	if op.Kind == layout.OpReshape && b.Arrays[i].Consistency == PPL {
-		b.setConsistency(i, Resync) // only after the new disks have been partitioned successfully
+		b.addBitmap(i) // md refuses to reshape an array that still has its log (raid5_start_reshape)
 	}
 	args := ArrayArgs{Before: b.array(i)}
 	step := plan.Step{Kind: KindRecover, What: op.String(), Sync: op.Sync, Passes: op.Passes, Redundancy: op.Survives, WriteHole: op.WriteHole}
@@ -286,7 +281,7 @@ func (b *builder) change(op layout.Operation) {
 		fmt.Sprintf("array %s is %s of %d and has all its members", args.Before.Name, args.Before.Level, len(args.Before.Members)),
 	}
 	b.add(step, args)
-	b.setConsistency(i, consistency(op.To))
+	b.addBitmap(i)
 }
 
 // replacedMembers lists the members of an array on disks that the plan replaces.
@@ -300,19 +295,15 @@ func (b *builder) replacedMembers(a Array) []string {
 	return list
 }
 
-// setConsistency changes the consistency policy if it differs.
-func (b *builder) setConsistency(i int, to Consistency) {
-	if b.Arrays[i].Consistency == to {
+// addBitmap gives array i a bitmap if its level needs one and it has none.
+func (b *builder) addBitmap(i int) {
+	if consistency(b.Arrays[i].Level) != Bitmap || b.Arrays[i].Consistency == Bitmap {
 		return
 	}
 	args := ArrayArgs{Before: b.array(i)}
-	b.Arrays[i].Consistency = to
+	b.Arrays[i].Consistency = Bitmap
 	args.After = b.array(i)
-	said := map[Consistency]string{
-		Resync: "without a log, as a reshape wants it", Bitmap: "with a write-intent bitmap",
-		PPL: "with a partial parity log, which closes the write hole",
-	}
-	b.add(plan.Step{Kind: KindProtect, What: fmt.Sprintf("run array %s %s", args.After.Name, said[to]), Disks: disksOf(args.After)}, args)
+	b.add(plan.Step{Kind: KindProtect, What: "run array " + args.After.Name + " with a write-intent bitmap", Disks: disksOf(args.After)}, args)
 }
 
 // dropFirst removes old members first if no drive bay is free for their replacements. All old members are removed before the first new disk

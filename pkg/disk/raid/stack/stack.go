@@ -52,19 +52,16 @@ const (
 	Resync Consistency = "resync" // everything is synced after a crash
 	// Bitmap resyncs only the regions with pending writes. A disk that returns receives only the writes that it missed.
 	Bitmap Consistency = "bitmap"
-	PPL    Consistency = "ppl" // partial parity log: closes the write hole of RAID5
+	// PPL, the partial parity log, occurs only in stored stacks and plans. Such an array gets a bitmap without a plan.
+	PPL Consistency = "ppl"
 )
 
-// consistency returns the policy for a level, outside reshapes.
+// consistency returns the policy for a level.
 func consistency(level layout.Level) Consistency {
-	switch level {
-	case layout.Single:
+	if level == layout.Single {
 		return Resync // one member has nothing to sync with, and a write-intent bitmap would prevent adding members later
-	case layout.RAID5:
-		return PPL
-	default:
-		return Bitmap
 	}
+	return Bitmap
 }
 
 // Partition is the partition that a slice uses on one disk.

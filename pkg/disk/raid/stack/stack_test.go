@@ -110,8 +110,8 @@ func TestAnOwnersWholeLife(t *testing.T) {
 	}
 	s, p = grow(t, s, layout.Change{Add: []layout.Disk{disk("D", 8), disk("E", 8)}})
 	want = []string{
-		"disk-label", "partition-add", "disk-label", "partition-add", "array-reshape", "array-protect",
-		"partition-add", "partition-add", "array-reshape", "array-protect", "pv-grow", "pv-grow", "volume-grow", "fs-grow",
+		"disk-label", "partition-add", "disk-label", "partition-add", "array-reshape",
+		"partition-add", "partition-add", "array-reshape", "pv-grow", "pv-grow", "volume-grow", "fs-grow",
 	}
 	if diff := cmp.Diff(want, kinds(p)); diff != "" {
 		t.Fatal(diff)
@@ -119,9 +119,10 @@ func TestAnOwnersWholeLife(t *testing.T) {
 	if p.Passes != 2 {
 		t.Errorf("%d passes", p.Passes)
 	}
-	// A RAID5 drops its partial parity log for a reshape once the new disk is ready, and gets the log back afterwards.
+	// A stored RAID5 may still have its partial parity log. It gets a bitmap before the reshape, and keeps it.
+	s.Arrays[0].Consistency = stack.PPL
 	_, p = grow(t, s, layout.Change{Add: []layout.Disk{disk("F", 4)}})
-	want = []string{"disk-label", "partition-add", "array-protect", "array-reshape", "array-protect", "pv-grow", "volume-grow", "fs-grow"}
+	want = []string{"disk-label", "partition-add", "array-protect", "array-reshape", "pv-grow", "volume-grow", "fs-grow"}
 	if diff := cmp.Diff(want, kinds(p)); diff != "" {
 		t.Error(diff)
 	}

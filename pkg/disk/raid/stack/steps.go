@@ -18,7 +18,7 @@ const (
 	KindReplace       plan.Kind = "array-replace"  // ArrayArgs: a member is copied to its replacement while in use
 	KindDrop          plan.Kind = "array-drop"     // ArrayArgs: a member is removed before its replacement is attached
 	KindWiden         plan.Kind = "array-widen"    // ArrayArgs: a single-member array grows to its whole partition
-	KindProtect       plan.Kind = "array-protect"  // ArrayArgs: the consistency policy changes
+	KindProtect       plan.Kind = "array-protect"  // ArrayArgs: the array gets its bitmap
 	KindPVCreate      plan.Kind = "pv-create"      // PVArgs: an array joins the volume group; the first one creates it
 	KindPVGrow        plan.Kind = "pv-grow"        // PVArgs
 	KindVolumeCreate  plan.Kind = "volume-create"  // VolumeArgs

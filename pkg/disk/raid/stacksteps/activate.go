@@ -3,11 +3,14 @@ package stacksteps
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/disk/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/disk/lvm"
+	"github.com/holdfast-storage/holdfast/pkg/disk/md"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
@@ -15,16 +18,8 @@ import (
 // creates nothing. It is not an error if the stack's first plan has not created the volume yet.
 func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 	m = m.Of(s)
-	for _, a := range s.Arrays {
-		if err := m.stopUnfinished(ctx, a, s.Disks); err != nil {
-			return err
-		}
-		if err := m.stopStale(ctx, a, s.Volume.Group); err != nil {
-			return err
-		}
-		if err := m.start(ctx, a, s.Disks); err != nil {
-			return err
-		}
+	if err := m.startArrays(ctx, s); err != nil {
+		return err
 	}
 	volumes, err := m.volumes()
 	if err != nil {
@@ -40,11 +35,33 @@ func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 	if err := volumes.Activate(ctx, s.Volume.Group); err != nil {
 		return err
 	}
+	if err := m.checkAfterWriteHole(ctx, s); err != nil {
+		return err
+	}
 	if err := m.mount(s.Volume); err != nil {
 		return err
 	}
 	for _, a := range s.Arrays {
 		if err := m.saveEventCount(a.UUID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Machine) startArrays(ctx context.Context, s stack.Stack) error {
+	for _, a := range s.Arrays {
+		if err := m.stopUnfinished(ctx, a, s.Disks); err != nil {
+			return err
+		}
+		if err := m.stopStale(ctx, a, s.Volume.Group); err != nil {
+			return err
+		}
+		err := m.start(ctx, a, s.Disks)
+		if errors.Is(err, md.ErrDirtyDegraded) {
+			return fmt.Errorf("%w: reconnect the disk; if it is lost, run `holdfast plan activate %s` and confirm", err, shell.Quote(s.Name))
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -12,10 +12,8 @@ func (m *Machine) Adopt(ctx context.Context, args stack.AdoptArgs) error {
 	s := args.Stack
 	m = m.Of(s)
 	if args.Group != s.Volume.Group {
-		for _, a := range s.Arrays {
-			if err := m.start(ctx, a, s.Disks); err != nil {
-				return err
-			}
+		if err := m.startArrays(ctx, s); err != nil {
+			return err
 		}
 		if err := m.renameGroup(ctx, args.Group, s.Volume); err != nil {
 			return err

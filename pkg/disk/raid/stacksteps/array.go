@@ -97,7 +97,7 @@ func (s *array) countInSync(ctx context.Context, a md.Array, want stack.Array, m
 	return existing, nil
 }
 
-// Verify compares the array with the plan: members, level, sizes and consistency policy.
+// Verify compares the array with the plan: members, level and sizes.
 func (s *array) Verify(ctx context.Context) error {
 	a, err := s.find()
 	if err != nil {

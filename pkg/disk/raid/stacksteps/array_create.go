@@ -87,6 +87,6 @@ func (s *create) make(ctx context.Context) error {
 	want := s.args.After
 	return s.MD.Create(ctx, md.Creation{
 		Name: want.Name, UUID: want.UUID, Level: level(want.Level), Component: want.Size, DataOffset: stack.Head, Chunk: stack.Chunk,
-		Consistency: string(want.Consistency), AssumeClean: s.args.Zeroed, Members: devices,
+		Bitmap: want.Consistency == stack.Bitmap, AssumeClean: s.args.Zeroed, Members: devices,
 	})
 }

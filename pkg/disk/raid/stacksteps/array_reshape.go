@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/disk/md"
 )
@@ -100,41 +99,4 @@ func (s *widen) Do(ctx context.Context) error {
 		return err
 	}
 	return s.awaitTargetState(ctx)
-}
-
-// setConsistency is the step that changes an array's consistency policy.
-type setConsistency struct{ array }
-
-func (s *setConsistency) Check(ctx context.Context) (executor.State, error) {
-	if s.Verify(ctx) == nil {
-		return executor.Done, nil
-	}
-	return executor.Begun, s.array.Verify(ctx)
-}
-
-func (s *setConsistency) Do(ctx context.Context) error {
-	if err := s.awaitIdle(ctx); err != nil {
-		return err
-	}
-	a, err := s.find()
-	if err != nil {
-		return err
-	}
-	return s.MD.Protect(ctx, a, string(s.args.After.Consistency))
-}
-
-// Verify also compares the consistency policy with the plan.
-func (s *setConsistency) Verify(ctx context.Context) error {
-	if err := s.array.Verify(ctx); err != nil {
-		return err
-	}
-	a, err := s.find()
-	if err == nil && a.Consistency != string(s.args.After.Consistency) {
-		return fault.New(fault.Precondition, "array %s has consistency policy %s, but the plan expects %s",
-			s.args.After.Name, a.Consistency, s.args.After.Consistency)
-	}
-	if a.WritesBlocked {
-		return fault.New(fault.Precondition, "writes to array %s are still blocked: run the plan again", s.args.After.Name)
-	}
-	return err
 }

@@ -37,7 +37,10 @@ func (m *Machine) assemble(ctx context.Context, want stack.Array, devices []stri
 		return err
 	}
 	degraded := m.MD.AssembleWithout(ctx, want.Name, want.UUID, devices)
-	if degraded == nil || errors.Is(degraded, md.ErrOldKernel) { // mdadm has one exit status for refused members and for missing ones
+	switch isDirty := errors.Is(degraded, md.ErrDirtyDegraded); {
+	case isDirty && m.AcceptWriteHole:
+		return m.assembleDirty(ctx, want, devices)
+	case isDirty, degraded == nil, errors.Is(degraded, md.ErrOldKernel): // mdadm has one exit status for refused members and for missing ones
 		return degraded
 	}
 	return errors.Join(err, degraded)
@@ -130,7 +133,7 @@ func (m *Machine) unfinished(ctx context.Context, want stack.Array, disks []stac
 	if err != nil {
 		return nil, nil, err
 	}
-	all = slices.DeleteFunc(all, func(a md.Array) bool { return a.State != "inactive" })
+	all = slices.DeleteFunc(all, md.Array.Running)
 	if len(all) == 0 {
 		return nil, nil, nil
 	}

@@ -51,6 +51,8 @@ type Machine struct {
 	Arrays []string
 	// Events is the directory that stores each array's event count. It is outside all stacks. If it is empty, no counts are stored.
 	Events string
+	// AcceptWriteHole lets arrays start despite md.ErrDirtyDegraded. Only the user may decide that.
+	AcceptWriteHole bool
 	// Interval is the polling interval while md is working.
 	Interval time.Duration
 }
@@ -79,7 +81,7 @@ func (m *Machine) Registry() executor.Registry {
 		stack.KindReplace:       bind(func(a stack.ArrayArgs, r report) executor.Step { return &replace{array{m, a, r}} }),
 		stack.KindDrop:          bind(func(a stack.ArrayArgs, r report) executor.Step { return &drop{array{m, a, r}} }),
 		stack.KindWiden:         bind(func(a stack.ArrayArgs, r report) executor.Step { return &widen{array{m, a, r}} }),
-		stack.KindProtect:       bind(func(a stack.ArrayArgs, r report) executor.Step { return &setConsistency{array{m, a, r}} }),
+		stack.KindProtect:       bind(func(a stack.ArrayArgs, r report) executor.Step { return &addBitmap{array{m, a, r}} }),
 		stack.KindPVCreate:      bind(func(a stack.PVArgs, _ report) executor.Step { return &pvCreate{pv{m, a}} }),
 		stack.KindPVGrow:        bind(func(a stack.PVArgs, _ report) executor.Step { return &pvGrow{pv{m, a}} }),
 		stack.KindVolumeCreate:  bind(func(a stack.VolumeArgs, _ report) executor.Step { return &volumeCreate{volume{m, a}} }),

@@ -34,7 +34,7 @@ func (m *Machine) Reached(ctx context.Context, args stack.ArrayArgs) (bool, erro
 	case args.Before.UUID != "" && args.Before.Size != args.After.Size:
 		return a.Component == args.After.Size, nil
 	case args.Before.UUID != "" && len(args.Before.Members) == len(args.After.Members):
-		return a.Consistency == string(args.After.Consistency), nil
+		return a.Consistency == md.PolicyBitmap, nil
 	default:
 		return hasShape(a, args.After), nil
 	}
