@@ -1,10 +1,11 @@
-// Package alerts defines which health codes raise an alert, and after how long. `make generate` writes the Prometheus rules in
+// Package alerts defines which alert a health code raises, and after how long. `make generate` writes the Prometheus rules in
 // deploy/monitoring from it, with the texts of package codes.
-// Invariant: every code either raises an alert or is in Quiet.
+// Invariant: every error and warning of the status raises an alert. Notes raise none.
 package alerts
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
@@ -56,8 +57,25 @@ const fullSoonQuery = `min by (` + alertLabels +
 	`, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
 and min by (` + alertLabels + `, pool) (predict_linear(holdfast_pool_available_bytes[3d], 14 * 86400)) < 0`
 
-// All returns the alerts, the most urgent first.
+// All returns the alerts. The last two cover every code that has no alert of its own.
 func All() []Alert {
+	list := specific()
+	others := slices.DeleteFunc(codes.All(), func(c codes.Code) bool {
+		return slices.ContainsFunc(list, func(a Alert) bool { return slices.Contains(a.Codes, c) })
+	})
+	return append(list,
+		Alert{OtherError, Critical, "5m", others, checks(`,severity="HEALTH_ERR"`, others...)},
+		Alert{OtherWarning, Warning, "15m", others, checks(`,severity!~"info|HEALTH_ERR"`, others...)})
+}
+
+// The alerts for the codes that have none of their own.
+const (
+	OtherError   = "HoldfastError"
+	OtherWarning = "HoldfastWarning"
+)
+
+// specific returns the alerts that name their codes, the most urgent first.
+func specific() []Alert {
 	return []Alert{
 		{"HoldfastDataUnavailable", Critical, "2m", []codes.Code{codes.DataUnavailable, codes.WritesStalled}, ""},
 		{"HoldfastDataDamaged", Critical, "5m", []codes.Code{codes.DataDamaged, codes.VolumeLost},
@@ -93,22 +111,6 @@ func All() []Alert {
 		}, ""},
 		{"HoldfastCSICaps", Warning, "5m", []codes.Code{codes.CSICaps}, capsQuery},
 		{"HoldfastFullSoon", Warning, "3h", []codes.Code{codes.PoolNearFull}, fullSoonQuery},
-	}
-}
-
-// Quiet returns the codes that raise no alert. `holdfast status` shows them.
-func Quiet() []codes.Code {
-	return []codes.Code{
-		codes.ClusterDown, codes.SupervisorDown, // no process is left to report these codes: see MetricsSilent
-		codes.UpIncomplete, codes.DaemonDown, codes.DaemonCrashed, codes.DataUnknown, // these clear automatically or lead to another code
-		codes.OpsSlow, codes.CephOther, codes.DiskWorn, codes.KeysOld, codes.UpgradePending,
-		codes.NoRedundancy, codes.CopiesFew, codes.VolumeOrphans, codes.KeysNotExported,
-		codes.NotifyFailing, codes.BackupLocal, codes.VolumeCached, codes.VolumeWaits, codes.MemoryLow, codes.KeysRotating,
-		codes.NetworkUnencrypted, codes.SecretsNotSaved,
-		codes.ReserveLow,
-		codes.VolumeOpen,
-		codes.DataRepaired, // it follows DataDamaged, and only the status and the notifications have it
-		codes.OSDPending,   // only the CephCluster's status and the notifications have it
 	}
 }
 

@@ -4,14 +4,13 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
-func TestEveryCodeEitherRaisesAnAlertOrPagesNobody(t *testing.T) {
+func TestEveryCodeRaisesAnAlert(t *testing.T) {
 	raised := map[codes.Code]bool{}
 	for _, a := range All() {
 		for _, c := range a.Codes {
@@ -22,8 +21,8 @@ func TestEveryCodeEitherRaisesAnAlertOrPagesNobody(t *testing.T) {
 		}
 	}
 	for _, c := range codes.All() {
-		if raised[c] == slices.Contains(Quiet(), c) {
-			t.Errorf("%s: raises an alert: %t; pages nobody: %t", c, raised[c], slices.Contains(Quiet(), c))
+		if !raised[c] {
+			t.Errorf("%s raises no alert", c)
 		}
 	}
 }
@@ -54,6 +53,9 @@ func TestTheManualListsTheAlerts(t *testing.T) {
 		var names []string
 		for _, c := range a.Codes {
 			names = append(names, string(c))
+		}
+		if a.Name == OtherError || a.Name == OtherWarning {
+			names = []string{"any other"}
 		}
 		if row := fmt.Sprintf("| %s | %s | %s | %s |",
 			a.Name, a.Severity, a.For, strings.Join(names, ", ")); !strings.Contains(string(page), row) {

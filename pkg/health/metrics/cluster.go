@@ -67,7 +67,7 @@ func (c Cluster) Tell(v Values) {
 	v.OneHot(clusterHealth, string(c.Health), []string{string(health.OK), string(health.Warn), string(health.Err), string(health.Unknown)})
 	seen := map[string]bool{}
 	for _, check := range c.Checks {
-		if key := check.Code + " " + check.Ceph; !seen[key] {
+		if key := check.Code + " " + string(check.Severity) + " " + check.Ceph; !seen[key] {
 			seen[key] = true
 			v.Set(clusterCheck, 1, check.Code, string(check.Severity), check.Ceph)
 		}

@@ -80,6 +80,15 @@ func shareChecksOrUnknown(ctx context.Context, log *slog.Logger, read func(conte
 	return checks
 }
 
+// checksForMetrics returns the operator's own part of the cluster's status. The coordinators and agents export the rest.
+func (c *clusterReconciler) checksForMetrics() (all []health.Check) {
+	for name := range c.ownChecks.Range {
+		cluster, _ := name.(string)
+		all = append(all, c.lastOwnChecks(cluster)...)
+	}
+	return all
+}
+
 func (s *metricsServer) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if config := s.config.Load(); config != nil {
 		return config.GetConfigForClient(hello)

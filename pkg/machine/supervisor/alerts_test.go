@@ -182,6 +182,11 @@ func alertCases() []alertCase {
 		{"a mirror has two primaries", "HoldfastMirror", codes.MirrorDiverged, mirrorsHave(codes.MirrorDiverged)},
 		{"a copy lacks its passphrase", "HoldfastMirror", codes.MirrorLocked, mirrorsHave(codes.MirrorLocked)},
 		{"a volume is released", "HoldfastMirror", codes.MirrorReleased, mirrorsHave(codes.MirrorReleased)},
+		{"Ceph has an error without a code of ours", alerts.OtherError, codes.CephOther, statusHas(codes.CephOther, health.Err)},
+		{"Ceph has a warning without a code of ours", alerts.OtherWarning, codes.CephOther, cephSays("LARGE_OMAP_OBJECTS")},
+		{"requests are slow", alerts.OtherWarning, codes.OpsSlow, cephSays("MDS_SLOW_REQUEST")},
+		{"keys have no export", alerts.OtherWarning, codes.KeysNotExported, statusHas(codes.KeysNotExported, health.Warn)},
+		{"the status only has a note", "", "", statusHas(codes.KeysNotExported, health.Info)},
 		{"the provisioner lacks caps", "HoldfastCSICaps", "", func(c *scene) { c.csi.CapsMissing("home", true) }},
 		{"the provisioner has its caps", "", "", func(c *scene) { c.csi.CapsMissing("home", false) }},
 		{"a pool fills up", "HoldfastFullSoon", "", func(c *scene) { c.fill(75); c.later = func() { c.fill(80) } }},
@@ -191,12 +196,13 @@ func alertCases() []alertCase {
 type troubledBackups struct {
 	protection
 
-	code codes.Code
+	code     codes.Code
+	severity health.Level
 }
 
 func (b troubledBackups) Status() ([]statusapi.Protected, []health.Check) {
 	return []statusapi.Protected{{Volume: "data", Type: "rbd", Target: "usb"}},
-		[]health.Check{{Code: string(b.code), Severity: health.Warn}}
+		[]health.Check{{Code: string(b.code), Severity: b.severity}}
 }
 
 type stoppedShares struct{ fileShares }
@@ -205,8 +211,11 @@ func (stoppedShares) Checks() []health.Check {
 	return []health.Check{{Code: string(codes.ShareDown), Severity: health.Warn}}
 }
 
-func backupsHave(code codes.Code) func(*scene) {
-	return func(c *scene) { c.s.protection = troubledBackups{code: code} }
+func backupsHave(code codes.Code) func(*scene) { return statusHas(code, health.Warn) }
+
+// statusHas adds any check to the status, by way of the backups.
+func statusHas(code codes.Code, severity health.Level) func(*scene) {
+	return func(c *scene) { c.s.protection = troubledBackups{code: code, severity: severity} }
 }
 
 type troubledMirrors struct {
@@ -228,8 +237,9 @@ func mirrorsHave(code codes.Code) func(*scene) {
 
 func TestEveryCodeOfEveryAlertHasACase(t *testing.T) {
 	for _, a := range alerts.All() {
+		oneSuffices := len(a.Codes) == 1 || a.Name == alerts.OtherError || a.Name == alerts.OtherWarning
 		for _, code := range a.Codes {
-			if !slices.ContainsFunc(alertCases(), func(c alertCase) bool { return c.alert == a.Name && (c.code == code || len(a.Codes) == 1) }) {
+			if !slices.ContainsFunc(alertCases(), func(c alertCase) bool { return c.alert == a.Name && (c.code == code || oneSuffices) }) {
 				t.Errorf("no case raises %s by %s: add one to alertCases", a.Name, code)
 			}
 		}
@@ -260,6 +270,9 @@ func TestPrometheusFindsEveryTrouble(t *testing.T) {
 			switch {
 			case c.alert == "":
 				r.expect(query)
+			case c.code == codes.MgrDown: // the status then also warns that the state of the data is unknown
+				r.expect(query, fmt.Sprintf(`{cluster="home",alertname=%q,code=%q}`, c.alert, c.code),
+					fmt.Sprintf(`{cluster="home",alertname=%q,code=%q}`, alerts.OtherWarning, codes.DataUnknown))
 			case c.code == "":
 				r.expect(query, fmt.Sprintf(`{cluster="home",alertname=%q}`, c.alert))
 			default:
