@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,6 +53,7 @@ type diskWatch struct {
 	mu      sync.Mutex
 	labels  map[string]installation.DiskLabel // by the OSD's UUID; nil until they are loaded
 	checked map[string]int                    // by UUID: the OSD's up_from when its label was last read from the disk
+	faults  map[string]string                 // by UUID: why the disk was dead at the last check
 	reading sync.Map                          // devices with a read in progress
 	byOSD   sync.Map                          // the storage.DiskID in the label of each OSD that was checked, by OSD ID
 }
@@ -77,23 +79,27 @@ type OSDInspector struct {
 // DeadDisks checks the disks of the OSDs that do not work, and records the disk labels of the working OSDs.
 func (oi *OSDInspector) DeadDisks(ctx context.Context, osds []installation.OSDEntry,
 	works func(installation.OSDEntry) bool) (dead []installation.DeadDisk) {
-	w, file := &oi.disks, filepath.Join(oi.Paths.Run(), "disks.json")
+	w := &oi.disks
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.labels == nil {
-		w.labels, w.checked = map[string]installation.DiskLabel{}, map[string]int{}
-		if data, err := os.ReadFile(file); err == nil {
-			_ = json.Unmarshal(data, &w.labels) // without labels, disks are named by their paths
+		w.labels, w.faults, w.checked = map[string]installation.DiskLabel{}, map[string]string{}, map[string]int{}
+		for file, record := range w.records(oi.Paths) {
+			if data, err := os.ReadFile(file); err == nil {
+				_ = json.Unmarshal(data, record) // without labels, disks are named by their paths
+			}
 		}
 	}
 	changed := false
 	for _, osd := range osds {
 		w.byOSD.Store(osd.ID, w.labels[osd.UUID].ID)
+		last, reason := w.faults[osd.UUID], ""
 		switch lost, isLost := oi.Processes.fileFault(osd, works(osd)); {
 		case isLost:
 			dead = append(dead, lost)
 		case !works(osd):
-			if label, reason := oi.diskFault(ctx, osd); reason != "" {
+			var label installation.DiskLabel
+			if label, reason = oi.diskFault(ctx, osd, last); reason != "" {
 				dead = append(dead, installation.DeadDisk{OSD: osd.ID, Label: label, Why: reason})
 			}
 		case w.checked[osd.UUID] != osd.UpFrom:
@@ -103,14 +109,29 @@ func (oi *OSDInspector) DeadDisks(ctx context.Context, osds []installation.OSDEn
 				w.labels[osd.UUID], changed = label, true
 			}
 		}
-	}
-	if changed {
-		data, err := json.Marshal(w.labels)
-		if err = errors.Join(err, durable.WriteIfChanged(file, data, 0o600)); err != nil {
-			oi.Tools.Log.Warn("could not record the serial numbers of disks", logging.KeyError, err)
+		if reason != last {
+			w.faults[osd.UUID], changed = reason, true
 		}
 	}
+	if changed {
+		oi.saveRecords()
+	}
 	return dead
+}
+
+// records returns what a restarted supervisor must know, by file.
+func (w *diskWatch) records(paths config.Paths) map[string]any {
+	return map[string]any{filepath.Join(paths.Run(), "disks.json"): &w.labels, filepath.Join(paths.Run(), "dead-disks.json"): &w.faults}
+}
+
+func (oi *OSDInspector) saveRecords() {
+	maps.DeleteFunc(oi.disks.faults, func(_, reason string) bool { return reason == "" })
+	for file, record := range oi.disks.records(oi.Paths) {
+		data, err := json.Marshal(record)
+		if err = errors.Join(err, durable.WriteIfChanged(file, data, 0o600)); err != nil {
+			oi.Tools.Log.Warn("could not record the state of the OSDs' disks", logging.KeyError, err)
+		}
+	}
 }
 
 // WithProposals adds the plans that the agent has proposed for the OSDs of dead disks.
@@ -156,8 +177,9 @@ func findDisk(ctx context.Context, device string, is func(storage.Disk) bool) (s
 	return storage.Disk{}, false, err
 }
 
-// diskFault returns why an OSD's disk is dead, or "" if there is no evidence of that.
-func (oi *OSDInspector) diskFault(ctx context.Context, osd installation.OSDEntry) (label installation.DiskLabel, reason string) {
+// diskFault returns why an OSD's disk is dead, or "" if there is no evidence of that. A check without an answer returns the last
+// reason, because it is no evidence of a recovery either.
+func (oi *OSDInspector) diskFault(ctx context.Context, osd installation.OSDEntry, last string) (installation.DiskLabel, string) {
 	const gone = "is no longer in this machine"
 	label, known := oi.disks.labels[osd.UUID]
 	own := oi.OwnOSDs()
@@ -166,7 +188,7 @@ func (oi *OSDInspector) diskFault(ctx context.Context, osd installation.OSDEntry
 		if _, err := os.Stat(own[i].Disk); errors.Is(err, os.ErrNotExist) {
 			return label, gone
 		}
-		return label, oi.disks.readFault(ctx, own[i].Disk, osd.UpFrom > 0)
+		return label, oi.disks.readFault(ctx, own[i].Disk, osd.UpFrom > 0, last)
 	}
 	if !known {
 		return label, ""
@@ -174,9 +196,9 @@ func (oi *OSDInspector) diskFault(ctx context.Context, osd installation.OSDEntry
 	d, found, err := findDisk(ctx, label.Device, func(d storage.Disk) bool { return d.ID == label.ID })
 	switch {
 	case err != nil:
-		return label, ""
+		return label, last
 	case !found:
 		return label, gone
 	}
-	return label, oi.disks.readFault(ctx, "/dev/"+d.Name, label.Whole && !osd.Destroyed())
+	return label, oi.disks.readFault(ctx, "/dev/"+d.Name, label.Whole && !osd.Destroyed(), last)
 }

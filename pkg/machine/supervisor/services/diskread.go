@@ -40,8 +40,8 @@ func (h diskHead) fault(labelled bool) string {
 	return ""
 }
 
-// readFault reads the first block of a device, and returns its fault or "".
-func (w *diskWatch) readFault(ctx context.Context, device string, labelled bool) string {
+// readFault reads the first block of a device, and returns its fault or "". Without a clear result, it returns the last fault.
+func (w *diskWatch) readFault(ctx context.Context, device string, labelled bool, last string) string {
 	result := make(chan diskHead, 1)
 	earlier, running := w.reading.LoadOrStore(device, result)
 	if running {
@@ -54,10 +54,12 @@ func (w *diskWatch) readFault(ctx context.Context, device string, labelled bool)
 	select {
 	case head := <-result:
 		w.reading.Delete(device)
-		return head.fault(labelled)
+		if reason := head.fault(labelled); reason != "" || head.err == nil {
+			return reason
+		}
 	case <-ctx.Done():
-		return ""
 	}
+	return last
 }
 
 func readHead(device string) diskHead {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sys/unix"
 
@@ -31,4 +32,30 @@ func TestDiskThatShrankOrReadsAsZerosIsDead(t *testing.T) {
 			t.Errorf("got %q, want %q", got, test.want)
 		}
 	}
+}
+
+func TestDeadDiskStaysDeadWithoutAnAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dead = "cannot be read (input/output error)"
+		var w diskWatch
+		for _, test := range []struct {
+			name       string
+			head       *diskHead
+			last, want string
+		}{
+			{"a dead disk hangs", nil, dead, dead},
+			{"a dead disk is busy", &diskHead{err: unix.EBUSY}, dead, dead},
+			{"a dead disk has recovered", &diskHead{block: []byte{1}}, dead, ""},
+			{"another disk spins up", nil, "", ""},
+		} {
+			read := make(chan diskHead, 1)
+			if test.head != nil {
+				read <- *test.head
+			}
+			w.reading.Store("/dev/sdx", read)
+			if got := w.readFault(t.Context(), "/dev/sdx", true, test.last); got != test.want {
+				t.Errorf("%s: got %q", test.name, got)
+			}
+		}
+	})
 }
