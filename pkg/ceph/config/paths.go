@@ -1,6 +1,9 @@
 package config
 
-import "path/filepath"
+import (
+	"os"
+	"path/filepath"
+)
 
 // BlockFile is the name of the entry in an OSD's directory that holds its data: a file, or a link to a device.
 const BlockFile = "block"
@@ -42,6 +45,18 @@ func (p Paths) Plans() string { return filepath.Join(p.Dir, "plans") }
 
 // Log returns the log directory.
 func (p Paths) Log() string { return filepath.Join(p.Dir, "log") }
+
+// EnsureLog creates the directory of the logs, or closes an existing one to other accounts. Logs name volumes, files, users and clients.
+func (p Paths) EnsureLog() error {
+	if err := os.MkdirAll(p.Log(), 0o750); err != nil {
+		return err
+	}
+	info, err := os.Stat(p.Log())
+	if err != nil || info.Mode()&0o007 == 0 {
+		return err
+	}
+	return os.Chmod(p.Log(), info.Mode()&^0o007)
+}
 
 // Crash returns the directory in which Ceph stores crash reports.
 func (p Paths) Crash() string { return filepath.Join(p.Dir, "crash") }

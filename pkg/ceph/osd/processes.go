@@ -42,10 +42,10 @@ func (p Processes) Start(_ context.Context, id int) error {
 	if hold, held := osdhold.Read(p.Paths.Data(config.OSDRef(id))); held {
 		return fault.New(fault.Precondition, "%s %s", name(id), hold)
 	}
-	if err := os.MkdirAll(p.Paths.Log(), 0o755); err != nil {
+	if err := p.Paths.EnsureLog(); err != nil {
 		return fmt.Errorf("start %s: %w", name(id), err)
 	}
-	output, err := os.OpenFile(filepath.Join(p.Paths.Log(), name(id)+".out"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	output, err := os.OpenFile(filepath.Join(p.Paths.Log(), name(id)+".out"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", name(id), err)
 	}

@@ -1,6 +1,7 @@
 package installation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,10 +32,8 @@ func Claim(ctx context.Context, dir string) (*filelock.File, error) {
 		return nil, err
 	}
 	p := config.Paths{Dir: dir}
-	for path, mode := range map[string]os.FileMode{dir: 0o755, p.Run(): 0o755, p.Log(): 0o755} {
-		if err := os.MkdirAll(path, mode); err != nil {
-			return nil, fmt.Errorf("make directory: %w", err)
-		}
+	if err := cmp.Or(os.MkdirAll(p.Run(), 0o755), p.EnsureLog()); err != nil {
+		return nil, fmt.Errorf("make directory: %w", err)
 	}
 	lock, err := filelock.Open(filepath.Join(p.Run(), "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

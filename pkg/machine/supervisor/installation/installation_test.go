@@ -2,11 +2,13 @@ package installation
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
 )
 
 func TestUpdateSavesOrUndoesAChange(t *testing.T) {
@@ -23,5 +25,24 @@ func TestUpdateSavesOrUndoesAChange(t *testing.T) {
 	stored, _ := os.ReadFile(config.StateFile(in.Dir))
 	if err != nil || !bytes.Contains(stored, []byte(`"handed_over": true`)) || bytes.Contains(stored, []byte("Replaced")) {
 		t.Errorf("%v: %s", err, stored)
+	}
+}
+
+func TestLogsAreClosedToOtherAccounts(t *testing.T) {
+	dir := scratch.Dir(t, "log")
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	logs := filepath.Join(dir, "log")
+	for _, when := range []string{"a new directory", "the directory of an earlier version"} {
+		lock, err := Claim(t.Context(), dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		info, err := os.Stat(logs)
+		if err := errors.Join(err, lock.Close(), os.Chmod(logs, 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		if info.Mode()&0o007 != 0 {
+			t.Errorf("%s has the mode %v", when, info.Mode())
+		}
 	}
 }
