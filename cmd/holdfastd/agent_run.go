@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -39,6 +40,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/md"
 	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
 	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
@@ -88,7 +90,7 @@ func (f *agentFlags) run(cmd *cobra.Command) error {
 	}
 	f.disks.FSID, f.disks.Parts = p.paths.FSID(), f.takeDisks
 	if f.osdRequestDir == "" {
-		f.disks.Asked = append(f.disks.Asked, loopsOfOSDs(f.dataDir)...)
+		f.disks.Asked = slices.Concat(f.disks.Asked, loopsOfOSDs(f.dataDir), encryptedDisks(f.dataDir))
 	}
 	p.osds = &runner.OSDs{
 		Paths: p.paths, Supervisor: supervisorapi.NewClient(p.paths.Dir), Disks: f.disks, Dial: runner.Administrator(dialer, p.paths),
@@ -215,6 +217,20 @@ func loopsOfOSDs(dir string) (devices []string) {
 	for _, store := range stores {
 		if device, err := filepath.EvalSymlinks(store); err == nil && strings.HasPrefix(device, "/dev/loop") {
 			devices = append(devices, device)
+		}
+	}
+	return devices
+}
+
+// encryptedDisks returns the disks of `holdfast up --encrypt`, which may be loop devices too. Their OSDs link to the decrypted devices.
+func encryptedDisks(dir string) (devices []string) {
+	state, err := installation.LoadState(dir)
+	if err != nil {
+		return nil // an agent needs no supervisor
+	}
+	for _, o := range state.OSDs {
+		if o.Encrypted {
+			devices = append(devices, o.Disk)
 		}
 	}
 	return devices

@@ -28,6 +28,7 @@ type standaloneFlags struct {
 	osdSize                string
 	csi, agent             bool
 	s3, encryptNetwork     bool
+	encrypt                bool
 	progressFD             int
 	clientFD, clientKeysFD int
 	joinFD                 int
@@ -51,6 +52,7 @@ func standaloneCommand() *cobra.Command {
 	flags.StringVar(&f.osdSize, "osd-size", "", "size of each OSD's file")
 	flags.StringArrayVar(&f.options.Disks, "disk", nil, "blank disk to use instead of a file, given by its ID from \"holdfast disks list\", "+
 		"WWN, serial number, or name in /dev/disk/by-id or /dev/disk/by-path; can be repeated")
+	flags.BoolVar(&f.encrypt, "encrypt", false, "encrypt the disks of --disk (LUKS2); the monitors store the keys")
 	flags.IntVar(&f.options.Mons, "mons", 0, "number of monitors of a new cluster")
 	flags.IntVar(&f.options.Coordinators, "coordinators", 0, "number of coordinators of a new cluster")
 	flags.StringVar(&f.options.Listen, "listen", "", "HOST:PORT for metrics and health checks; if HOST is not a loopback address, "+
@@ -170,6 +172,9 @@ func (f *standaloneFlags) tools(cmd *cobra.Command) (installation.Tools, func(),
 	}
 	if cmd.Flags().Changed("agent") {
 		f.options.Agent = &f.agent
+	}
+	if cmd.Flags().Changed("encrypt") {
+		f.options.Encrypt = &f.encrypt
 	}
 	if cmd.Flags().Changed("encrypt-network") {
 		f.options.EncryptNetwork = &f.encryptNetwork

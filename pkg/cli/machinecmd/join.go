@@ -37,6 +37,7 @@ func JoinCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringArray("disk", nil, `create an OSD on this blank disk, named as for "holdfast up --disk"; can be repeated`)
+	flags.Bool("encrypt", false, encryptUsage)
 	flags.String("osds", "", "create `N` OSDs on sparse files instead, for trying Holdfast out")
 	flags.String("osd-size", "", "`SIZE` of each OSD's file (default 4GiB)")
 	flags.String("name", "", "this machine's `NAME` in the cluster (default: the host name)")

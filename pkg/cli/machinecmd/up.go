@@ -41,6 +41,8 @@ var upFlags = [...]struct{ name, value, usage string }{
 	{"memory", "SIZE", memoryUsage + "; also works on a running cluster"},
 }
 
+const encryptUsage = "encrypt the disks of --disk with LUKS2, which is not possible later"
+
 const memoryUsage = "`SIZE` of the memory to which Ceph's daemons on this machine fit their caches (default \"auto\": about two thirds " +
 	"of the machine's at most)"
 
@@ -68,6 +70,7 @@ func UpCommand() *cobra.Command {
 	}
 	cmd.Flags().StringArray("disk", nil, "use this blank disk instead of a file: its ID in \"holdfast disks list\", WWN, serial number, "+
 		"name in /dev/disk/by-id or /dev/disk/by-path, or a loop device such as /dev/loop0; can be repeated")
+	cmd.Flags().Bool("encrypt", false, encryptUsage+"; on a terminal, a new cluster asks")
 	cmd.Flags().Bool("encrypt-network", true, "let a new cluster encrypt Ceph's traffic with other machines; --encrypt-network=false is "+
 		"faster on a network that you trust")
 	cmd.Flags().Bool("no-csi", false, "run only Ceph, without the CSI services")
@@ -131,7 +134,7 @@ func runUp(cmd *cobra.Command, _ []string) error {
 
 // whyFlagsAreIgnored explains the flags that `up` cannot apply to a running cluster. It proposes no restart that would not help.
 func whyFlagsAreIgnored(cmd *cobra.Command) string {
-	for _, name := range []string{"disk", "osds", "osd-size", "mons"} {
+	for _, name := range []string{"disk", "encrypt", "osds", "osd-size", "mons"} {
 		if cmd.Flags().Changed(name) {
 			return fmt.Sprintf("--%s only applies when a cluster is created. To add a disk, run `%s osd prepare DISK`", name, console.Self(cmd))
 		}
@@ -248,7 +251,7 @@ func upArgs(cmd *cobra.Command, dir string) []string {
 		args = append(args, "--csi="+strconv.FormatBool(!no))
 	}
 	args = append(args, s3Args(s3Flags(cmd))...)
-	for _, name := range []string{"agent", "encrypt-network"} {
+	for _, name := range []string{"agent", "encrypt", "encrypt-network"} {
 		if on, _ := cmd.Flags().GetBool(name); cmd.Flags().Changed(name) {
 			args = append(args, "--"+name+"="+strconv.FormatBool(on))
 		}

@@ -16,13 +16,29 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 )
 
-// offerDisks asks a user on a terminal where a new cluster stores its data, unless a flag says so. The answer becomes --disk.
+// offerDisks asks a user on a terminal where a new cluster stores its data, and whether to encrypt it, unless flags say so. The answers
+// become flags.
 func offerDisks(cmd *cobra.Command, dir string) error {
-	_, err := config.ReadIdentity(dir)
-	isChosen := slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed)
-	if !errors.Is(err, fault.NotFound) || !console.IsInteractive(cmd) || isChosen {
+	if _, err := config.ReadIdentity(dir); !errors.Is(err, fault.NotFound) || !console.IsInteractive(cmd) {
 		return nil //nolint:nilerr // the start reports an unreadable directory
 	}
+	if !slices.ContainsFunc([]string{"disk", "osds", "osd-size"}, cmd.Flags().Changed) {
+		if err := chooseDisks(cmd); err != nil {
+			return err
+		}
+	}
+	if !cmd.Flags().Changed("disk") || cmd.Flags().Changed("encrypt") {
+		return nil
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "Encryption protects the data on a disk that is sold, returned or stolen alone, and cannot be added "+
+		"later. The keys are on this machine's system disk: without `holdfast keys export`, all data is lost with that disk.")
+	if console.AskYes(cmd, "Encrypt the disks?") {
+		return cmd.Flags().Set("encrypt", "true")
+	}
+	return cmd.Context().Err()
+}
+
+func chooseDisks(cmd *cobra.Command) error {
 	inventory, err := disk.NewScanner(disk.Config{}).Scan(cmd.Context())
 	if err != nil {
 		return fmt.Errorf("look for blank disks (--disk or --osds skips that): %w", err)

@@ -67,6 +67,9 @@ func (s *startup) steps() []installation.Step {
 		{Name: "OSD stores", Check: s.osdsCreated, Do: s.makeOSDs},
 		{Name: "daemons", Check: installation.NeverDone, Do: s.startDaemons, Verify: s.awaitOSDs},
 	}...)
+	if !s.in.State.Formed && s.in.State.HasEncryptedOSDs() {
+		list = append(list, installation.Step{Name: "encrypted OSDs", Check: installation.NeverDone, Do: s.startEncryptedOSDs})
+	}
 	if s.in.State.Rescue.Stage == installation.RescueStarting {
 		list = append(list, installation.Step{Name: "keys of OSDs", Check: installation.NeverDone, Do: s.storeRescuedKeys})
 	}

@@ -197,7 +197,7 @@ func (s *startup) createMemberOSDs(ctx context.Context) error {
 		return err
 	}
 	for i := range s.in.State.OSDs {
-		if s.in.State.OSDs[i].Returned {
+		if s.in.State.OSDs[i].Returned || s.in.State.OSDs[i].Encrypted {
 			continue
 		}
 		id, err := admin.EnsureOSD(ctx, c, s.in.State.OSDs[i].UUID)
@@ -212,6 +212,9 @@ func (s *startup) createMemberOSDs(ctx context.Context) error {
 	return s.follower.WithDaemons(ctx, func() error { // a joining monitor uses the same file for its map
 		if _, err := s.in.Tools.Runner.Run(ctx, s.in.ClusterConfig().MonMapCommand()); err != nil {
 			return fmt.Errorf("write the monitor map: %w", err)
+		}
+		if s.in.State.HasEncryptedOSDs() {
+			return s.startEncryptedOSDs(ctx)
 		}
 		return s.makeOSDs(ctx)
 	})
@@ -239,7 +242,7 @@ func (s *startup) awaitMemberOSDs(ctx context.Context) error {
 		return err
 	}
 	var ids []int
-	for _, o := range s.in.OwnOSDs() {
+	for _, o := range s.in.Load().OSDs {
 		if !o.Returned {
 			ids = append(ids, o.ID)
 		}

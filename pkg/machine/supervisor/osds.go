@@ -68,7 +68,7 @@ func (s *startup) takeDisks(ctx context.Context) error {
 	changed := false
 	for i := range s.in.State.OSDs {
 		osd := &s.in.State.OSDs[i]
-		if osd.Disk == "" || osd.HandedOver || s.in.IsCreated(config.OSDRef(osd.ID)) {
+		if osd.Disk == "" || osd.HandedOver && !osd.Encrypted || osd.HasStarted || s.in.IsCreated(config.OSDRef(osd.ID)) {
 			continue
 		}
 		d, err := installation.OpenDisk(osd.Disk)
@@ -98,26 +98,31 @@ func (s *startup) takeDisks(ctx context.Context) error {
 	return nil
 }
 
-// makeOnDisk creates a store with package osd. The supervisor starts the daemon.
-func (s *startup) makeOnDisk(ctx context.Context, o installation.OSDState) error {
-	r := config.OSDRef(o.ID)
+// nodeOf finds an OSD's disk, and returns it with a node that can work on it.
+func (s *startup) nodeOf(ctx context.Context, o installation.OSDState) (*osd.Node, storage.Disk, error) {
 	d, err := installation.OpenDisk(o.Disk)
 	if err != nil {
-		return err
+		return nil, storage.Disk{}, err
 	}
 	disks := d.Disks(s.in.State.FSID)
 	found, err := d.Find(ctx, disks)
 	if err != nil {
-		return err
+		return nil, found, err
 	}
 	cluster, err := s.access.Connect(ctx)
+	return &osd.Node{Cluster: cluster, Run: s.in.Tools.Runner, Disks: disks, FSID: s.in.State.FSID, Paths: s.in.Paths}, found, err
+}
+
+// makeOnDisk creates a store with package osd. The supervisor starts the daemon.
+func (s *startup) makeOnDisk(ctx context.Context, o installation.OSDState) error {
+	r := config.OSDRef(o.ID)
+	node, found, err := s.nodeOf(ctx, o)
 	if err != nil {
 		return err
 	}
 	if err := s.register(ctx, o); err != nil {
 		return err
 	}
-	node := &osd.Node{Cluster: cluster, Run: s.in.Tools.Runner, Disks: disks, FSID: s.in.State.FSID, Paths: s.in.Paths}
 	if err := node.Make(ctx, osd.Request{UUID: o.UUID, Disk: found.ID}); err != nil {
 		return fmt.Errorf("create the BlueStore data of %s: %w", r.Name(), err)
 	}

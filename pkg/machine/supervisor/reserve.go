@@ -21,7 +21,7 @@ func (s *startup) startReserve(ctx context.Context) error {
 	}
 	var sizes []storage.Bytes
 	disks := sizing.Read(s.in.Paths).Disks
-	for _, o := range s.in.OwnOSDs() {
+	for _, o := range s.in.Load().OSDs {
 		size := s.in.State.OSDSize
 		if o.Disk != "" {
 			size = disks[config.OSDRef(o.ID)].Data

@@ -37,7 +37,7 @@ func NewClusterStateBeside(o Options, existing int) (*State, error) {
 	for id := range count {
 		osd := OSDState{ID: id, UUID: uuid.NewV4().String()}
 		if len(o.Disks) > 0 {
-			osd.Disk = o.Disks[id]
+			osd.Disk, osd.Encrypted, osd.HandedOver = o.Disks[id], o.encrypts(), o.encrypts()
 		}
 		s.OSDs = append(s.OSDs, osd)
 	}
@@ -62,9 +62,14 @@ func NewClusterStateBeside(o Options, existing int) (*State, error) {
 // quorums lists the supported numbers of monitors and coordinators.
 var quorums = []int{1, 3, 5}
 
+func (o *Options) encrypts() bool { return o.Encrypt != nil && *o.Encrypt }
+
 func (o *Options) setDefaults() error {
 	if len(o.Disks) > 0 && o.OSDs > 0 {
 		return fault.New(fault.Invalid, "--osds and --disk are mutually exclusive: every disk becomes one OSD")
+	}
+	if o.encrypts() && len(o.Disks) == 0 {
+		return fault.New(fault.Invalid, "--encrypt needs a blank disk: add --disk. Without one, create volumes with --parameter encrypted=true")
 	}
 	set(&o.OSDs, DefaultOSDs)
 	set(&o.OSDSize, DefaultOSDSize)
@@ -142,6 +147,9 @@ func (s *State) Adjust(o Options) error {
 	case o.EncryptNetwork != nil && *o.EncryptNetwork != s.Encrypted:
 		return fmt.Errorf("%w, and see `%s`", mismatch("--encrypt-network", *o.EncryptNetwork, s.Encrypted),
 			datadir.Command(o.DataDir, "network", "encrypt", "--help"))
+	case o.Encrypt != nil && *o.Encrypt != s.HasEncryptedOSDs():
+		return fmt.Errorf("%w, and see `%s`", mismatch("--encrypt", *o.Encrypt, s.HasEncryptedOSDs()),
+			datadir.Command(o.DataDir, "osd", "replace", "--help"))
 	case len(o.Disks) > 0 && !slices.Equal(o.Disks, disks):
 		return fmt.Errorf("%w, and add a disk with `%s`", mismatch("--disk", strings.Join(o.Disks, " "), "disks: "+strings.Join(disks, " ")),
 			datadir.Command(o.DataDir, "osd", "prepare", "DISK"))

@@ -54,6 +54,7 @@ type Options struct {
 	OSDs         int           // default 3; 1 to 32
 	OSDSize      storage.Bytes // size of each OSD's file; default 4 GiB, at least 1 GiB
 	Disks        []string      // by-id or by-path names: OSDs on raw disks instead of files
+	Encrypt      *bool         // whether the OSDs on Disks are encrypted; default false
 	Mons         int           // number of monitors: 1 (the default), 3 or 5
 	Coordinators int           // number of coordinators: 1 (the default), 3 or 5
 	// Listen is the address for metrics and health checks. The default is a free port on 127.0.0.1.

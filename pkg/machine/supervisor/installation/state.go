@@ -38,6 +38,16 @@ func (s *State) HasReturnedOSDs() bool {
 	return slices.ContainsFunc(s.OSDs, func(o OSDState) bool { return o.Returned })
 }
 
+// HasEncryptedOSDs reports whether the machine was set up with --encrypt.
+func (s *State) HasEncryptedOSDs() bool {
+	return slices.ContainsFunc(s.OSDs, func(o OSDState) bool { return o.Encrypted })
+}
+
+// IsEncrypting reports whether the first start still creates encrypted OSDs. The agent must not open them meanwhile.
+func (s *State) IsEncrypting() bool {
+	return slices.ContainsFunc(s.OSDs, func(o OSDState) bool { return o.Encrypted && !o.HasStarted })
+}
+
 // MissingParts lists the essential files that are missing from a cluster that has been up before.
 func (s *State) MissingParts(dir string) (missing []string) {
 	paths := config.Paths{Dir: dir}
@@ -115,6 +125,9 @@ type OSDState struct {
 	// Returned marks an OSD that a reinstalled machine found on its disks when it joined. It starts as handed over, so that no version
 	// ever creates its store.
 	Returned bool `json:"returned,omitempty"`
+	// Encrypted marks an OSD of --encrypt. It is handed over from the start. HasStarted is set once it has been up.
+	Encrypted  bool `json:"encrypted,omitempty"`
+	HasStarted bool `json:"has_started,omitempty"`
 }
 
 const stateVersion = 1

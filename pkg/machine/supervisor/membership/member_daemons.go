@@ -188,7 +188,7 @@ func (f *RosterFollower) startListed(ctx context.Context, r *roster.Roster, me r
 			errs = append(errs, err)
 		}
 	}
-	if !f.State.NoAgent {
+	if state := f.Load(); !state.NoAgent && !state.IsEncrypting() {
 		errs = append(errs, f.Processes.StartAgent(ctx))
 	}
 	for _, ref := range members.DaemonsOf(r, me) {
