@@ -152,9 +152,11 @@ func FSSet(ctx context.Context, c Conn, name, setting, value string) error {
 	return mon(ctx, c, "fs set", args{"fs_name": name, "var": setting, "val": value})
 }
 
-// MDSFail removes a metadata server from the map. If it is running, it restarts as a standby.
+// MDSFail removes a metadata server from the map. If it is running, it restarts as a standby. Use it only for a server without
+// clients. Since Ceph 18.2.5, the monitors need the confirmation while any server has MDS_TRIM or MDS_CACHE_OVERSIZED, because a rank would
+// then recover slowly. Earlier releases ignore it.
 func MDSFail(ctx context.Context, c Conn, name string) error {
-	return mon(ctx, c, "mds fail", args{"role_or_gid": name})
+	return mon(ctx, c, "mds fail", args{"role_or_gid": name, confirmation: true})
 }
 
 // FSAddDataPool lets a file system store files in another pool.

@@ -2,9 +2,11 @@ package admin
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
@@ -29,6 +31,12 @@ func TestRankFailoverFreesOneFollowerForEachRank(t *testing.T) {
 		"its own follower lives": {`"info": {` + first + silent + `, "4": {"name": "d", "rank": 1, "state": "up:standby-replay"}}`, nil},
 	} {
 		c := newMonitors(map[string]string{"fs dump": `{"filesystems": [{"mdsmap": {"max_mds": 2, "in": [0, 1], ` + test.mdsmap + `}}]}`})
+		c.refuse = func(line string) error { // as Ceph 18.2.5 does while a server is behind on trimming
+			if !strings.HasSuffix(line, " true") {
+				return fault.Denied
+			}
+			return nil
+		}
 		s, failover := Snapshot{At: time.Now()}, RankFailover{}
 		s.Status.FSMap.ByRank = []commands.Rank{{Status: silentRank}}
 		got, err := failover.Run(t.Context(), c, s)
