@@ -9,7 +9,7 @@ import "github.com/holdfast-storage/holdfast/pkg/ceph/config/cephconf"
 // then (https://tracker.ceph.com/issues/68060), often in all copies alike. Ceph's fast shutdown leaves such records at every ordinary stop.
 //
 // Without a DB device, only writes of less than a block are logged, as on an SSD. A database on its own device takes that space only after
-// a spillover. A running OSD accepts both options.
+// a spillover, which admin.StopDeferredWrites handles. A running OSD accepts both options.
 func DeferredWriteDefaults(hasDBDevice bool) []cephconf.Option {
 	text := "osd fast shutdown = false\n"
 	if !hasDBDevice {

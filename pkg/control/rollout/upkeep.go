@@ -36,6 +36,7 @@ const (
 	FailOverRanks       Duty = "find a metadata server for a rank of CephFS"
 	ResetFullRatio      Duty = "restore the full ratio"
 	FitReserve          Duty = "fit the full ratios to the cluster's size"
+	StopDeferredWrites  Duty = "turn off the deferred writes of an OSD whose database has spilled over"
 	RepairDamage        Duty = "repair the damage that a scrub has found"
 	ReserveSnapshots    Duty = "reserve snapshots for backups and mirrors"
 	ProtectFuseClients  Duty = "configure the MDS for ceph-fuse"
@@ -55,6 +56,7 @@ var duties = []struct {
 	{FailOverRanks, true, (*Upkeep).failOverRanks},
 	{ResetFullRatio, false, (*Upkeep).resetFullRatio},
 	{FitReserve, false, (*Upkeep).fitReserve},
+	{StopDeferredWrites, false, (*Upkeep).stopDeferredWrites},
 	{ReserveSnapshots, false, (*Upkeep).reserveSnapshots},
 	{ProtectFuseClients, false, (*Upkeep).protectFuseClients},
 	{RecreateFilesystem, false, (*Upkeep).recreateFilesystem},
@@ -102,6 +104,7 @@ type Upkeep struct {
 
 	ratioChecked      time.Time
 	reserveChecked    time.Time
+	spilloverChecked  time.Time
 	damageChecked     time.Time
 	repliesChecked    time.Time
 	hasDurableReplies bool
@@ -203,6 +206,20 @@ func (u *Upkeep) fitReserve(ctx context.Context, round Round) error {
 		u.Log.Info("changed the full ratio to fit the cluster's size", "ratio", ratio)
 	}
 	return nil
+}
+
+func (u *Upkeep) stopDeferredWrites(ctx context.Context, round Round) error {
+	if time.Since(u.spilloverChecked) < upkeepInterval {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	defer cancel()
+	osds, err := admin.StopDeferredWrites(ctx, round.Ceph, round.Seen)
+	u.spilloverChecked = time.Now()
+	if len(osds) > 0 {
+		u.Log.Warn("turned off deferred writes, because the database has spilled over", "osds", osds)
+	}
+	return err
 }
 
 // Checks reports the repairs that the user should know of.

@@ -66,3 +66,26 @@ func TestDeferredWriteOptionsReachARunningOSD(t *testing.T) {
 		})
 	}
 }
+
+// The OSD gets its DB device late, so its database is still on the main device.
+func TestDeferredWritesStopAfterASpillover(t *testing.T) {
+	tier.System(t)
+	c := newCluster(t)
+	c.must("up", "--no-csi", "--osds", "1")
+	c.must("down")
+	store, db := filepath.Join(c.dir, "osd.0"), filepath.Join(t.TempDir(), "db")
+	for _, argv := range [][]string{
+		{"ceph-kvstore-tool", "bluestore-kv", store, "compact"},
+		{"truncate", "--size=1G", db},
+		{"ceph-bluestore-tool", "bluefs-bdev-new-db", "--path", store, "--dev-target", db},
+	} {
+		if out, err := c.command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", argv[0], err, out)
+		}
+	}
+	c.must("up")
+	c.await("the monitors turn the OSD's deferred writes off", func(*statusapi.Status) bool {
+		has, err := daemon.OptionSources(t.Context(), config.Paths{Dir: c.dir}, config.OSDRef(0), "bluestore_prefer_deferred_size_hdd")
+		return err == nil && has.Monitors == "0"
+	})
+}
