@@ -145,7 +145,7 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 	if s.free == nil {
 		s.free = loadFreeSince(a.Selected.Memory)
 	}
-	owners, err := volumeOwners(a.Selected.Volumes, a.Selected.Root, inventory.Disks)
+	owners, unmatched, err := volumeOwners(a.Selected.Volumes, a.Selected.Root, inventory.Disks)
 	if err != nil {
 		return err
 	}
@@ -171,10 +171,8 @@ func (a *Agent) takeSelected(ctx context.Context, s *selectionState) error {
 			continue
 		}
 		one := osd.Left{Disk: d.Name, Size: d.Size.Decimal(), Serial: d.Serial, Mounted: d.Because(storage.ReasonMounted)}
-		if why := a.Selected.whyReserved(d, inventory.Disks, owners); why != "" {
-			one.Why = why
-		} else if one.Why, one.Unselected = s.whyNot(d, a.Selected, named[d.ID], now); one.Unselected {
-			one.ID, one.NeedsApproval = d.ID, a.Selected.NeedsApproval(d)
+		if one.Why = a.Selected.whyReserved(d, inventory.Disks, owners); one.Why == "" {
+			s.judge(&one, d, a.Selected, named[d.ID], unmatched, now)
 		}
 		if one.Why == "" {
 			if err := read(); err != nil {
@@ -249,6 +247,19 @@ func (s *selectionState) recheckTimer() <-chan time.Time {
 	}
 	s.rechecks++
 	return time.After(recheckDelay)
+}
+
+// judge records why a disk does not become an OSD. unmatched is the result of volumeOwners.
+func (s *selectionState) judge(one *osd.Left, d storage.Disk, selected *Selection, named bool, unmatched string, now time.Time) {
+	one.Why, one.Unselected = s.whyNot(d, selected, named, now)
+	switch {
+	case one.Unselected:
+		one.ID, one.NeedsApproval = d.ID, selected.NeedsApproval(d)
+	case one.Why == "" && !named && unmatched != "":
+		one.ID, one.Unselected, one.NeedsApproval = d.ID, true, true
+		one.Why = "the disk is blank and selected, but may be the PersistentVolume " + unmatched +
+			", which is attached to this node and matches no disk: approve the disk if it is not that volume"
+	}
 }
 
 // whyNot returns why a disk does not become an OSD, or "".

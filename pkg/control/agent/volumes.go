@@ -19,26 +19,29 @@ import (
 )
 
 // volumeOwners returns the name of the PersistentVolume of each disk that has one, by the disk's kernel name. Only the operator writes
-// the file, so a missing file means no volumes.
-func volumeOwners(file, root string, disks []storage.Disk) (map[string]string, error) {
+// the file, so a missing file means no volumes. unmatched names an attached CSI volume that matches no disk, and so may be any blank one.
+func volumeOwners(file, root string, disks []storage.Disk) (owners map[string]string, unmatched string, _ error) {
 	var volumes []agentapi.Volume
 	data, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(data, &volumes)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the list of this node's PersistentVolumes: %w", err)
+		return nil, "", fmt.Errorf("read the list of this node's PersistentVolumes: %w", err)
 	}
-	owners := map[string]string{}
+	owners = map[string]string{}
 	for _, v := range volumes {
-		device := deviceNumber(root, v.Path)
+		device, isMatched := deviceNumber(root, v.Path), false
 		for _, d := range disks {
 			if device != "" && device == d.Device || isAttachedAs(d, v) {
-				owners[d.Name] = v.Name
+				owners[d.Name], isMatched = v.Name, true
 			}
 		}
+		if v.Handle != "" && !isMatched {
+			unmatched = v.Name
+		}
 	}
-	return owners, nil
+	return owners, unmatched, nil
 }
 
 // deviceNumber returns "" unless the path leads to a block device.

@@ -4,9 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/disk"
 )
 
 func TestAttachedVolumeIsRecognized(t *testing.T) {
@@ -34,7 +37,7 @@ func TestAttachedVolumeIsRecognized(t *testing.T) {
 func TestSelectionSkipsDisksOfVolumes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), agentapi.VolumesFile)
 	disks := []storage.Disk{{ID: "a", Name: "sda", Serial: "vol0a1b2c3d"}, {ID: "b", Name: "sdb"}}
-	if owners, err := volumeOwners(file, "/", disks); err != nil || len(owners) > 0 {
+	if owners, _, err := volumeOwners(file, "/", disks); err != nil || len(owners) > 0 {
 		t.Fatalf("without the file: %v, %v", owners, err)
 	}
 	write := func(text string) {
@@ -43,8 +46,8 @@ func TestSelectionSkipsDisksOfVolumes(t *testing.T) {
 		}
 	}
 	write(`[{"name": "data", "handle": "vol-0a1b2c3d"}, {"name": "directory", "path": "/tmp"}]`)
-	owners, err := volumeOwners(file, "/", disks)
-	if err != nil || len(owners) != 1 {
+	owners, unmatched, err := volumeOwners(file, "/", disks)
+	if err != nil || len(owners) != 1 || unmatched != "" {
 		t.Fatal(owners, err)
 	}
 	for db, want := range map[string][2]bool{"": {true, false}, "a": {true, true}} {
@@ -55,7 +58,34 @@ func TestSelectionSkipsDisksOfVolumes(t *testing.T) {
 		}
 	}
 	write(`[{"name": `)
-	if _, err := volumeOwners(file, "/", disks); err == nil {
+	if _, _, err := volumeOwners(file, "/", disks); err == nil {
 		t.Error("a damaged list counts as empty")
+	}
+}
+
+// Azure shows neither the handle nor the name of a volume in its disk.
+func TestSelectionAsksWhileAVolumeMatchesNoDisk(t *testing.T) {
+	file := filepath.Join(t.TempDir(), agentapi.VolumesFile)
+	if err := os.WriteFile(file, []byte(`[{"name": "data", "handle": "/subscriptions/s/disks/pvc-0b1f5c7e"}]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d := storage.Disk{ID: "wwn.600224", Name: "sdc", WWN: "600224", Size: storage.TiB}
+	_, unmatched, err := volumeOwners(file, "/", []storage.Disk{d})
+	wanted, bad := disk.ParseWanted([]string{"size=100GB.."}, nil)
+	if err != nil || bad != nil {
+		t.Fatal(err, bad)
+	}
+	selected := &Selection{
+		Wanted: wanted, Failing: func(storage.DiskID) (bool, bool) { return false, true },
+	}
+	for _, c := range []struct {
+		unmatched           string
+		isApproved, isAsked bool
+	}{{"", false, false}, {unmatched, false, true}, {unmatched, true, false}} {
+		var one osd.Left
+		(&selectionState{}).judge(&one, d, selected, c.isApproved, c.unmatched, time.Now())
+		if one.NeedsApproval != c.isAsked || (one.Why != "") != c.isAsked {
+			t.Errorf("%+v: %+v", c, one)
+		}
 	}
 }

@@ -38,8 +38,9 @@ func approveDisks(
 ) (waits string, err error) {
 	spec := cluster.Spec.Storage
 	status.DisksApproved = slices.DeleteFunc(slices.Clone(cluster.Status.DisksApproved), func(one string) bool {
-		node, id, _ := strings.Cut(one, "/")
-		return !diskSelectionOf(spec, node, nil).keepsApproval(id)
+		node, entry, _ := strings.Cut(one, "/")
+		_, applies := diskSelectionOf(spec, node, nil).approvedDisk(entry)
+		return !applies
 	})
 	status.MetadataDevicesApproved = slices.DeleteFunc(slices.Clone(cluster.Status.MetadataDevicesApproved),
 		func(d v1alpha1.ApprovedDevice) bool {
@@ -48,11 +49,12 @@ func approveDisks(
 	var requests, osds []string
 	dbs := slices.Clone(status.MetadataDevicesApproved)
 	for _, d := range unselected {
+		entry := d.Node + "/" + diskSelectionOf(spec, d.Node, nil).approvalOf(string(d.ID))
 		if use := requestedUse(cluster, d); use == useForDBs {
 			dbs = append(dbs, v1alpha1.ApprovedDevice{Node: d.Node, Name: d.Name, ID: string(d.ID)})
 			requests = append(requests, d.Key()+" for DBs")
-		} else if use == useAsOSD && !slices.Contains(status.DisksApproved, d.Key()) {
-			requests, osds = append(requests, d.Key()), append(osds, d.Key())
+		} else if use == useAsOSD && !slices.Contains(status.DisksApproved, entry) {
+			requests, osds = append(requests, d.Key()), append(osds, entry)
 		}
 	}
 	if len(requests) == 0 {

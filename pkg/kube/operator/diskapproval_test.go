@@ -85,3 +85,17 @@ func TestADBDeviceByItsKernelNameWaitsForApproval(t *testing.T) {
 		t.Error(left)
 	}
 }
+
+// The agent reports a matching disk for approval while a volume of its node matches no disk.
+func TestADiskThatMayBeAVolumeIsApprovedForOneMatch(t *testing.T) {
+	b := newApprovalBed(t, "match: size=100GB..")
+	doubtful := observe.BlankDisk{Node: "n1", ID: "wwn.600224", Name: "sdc", Matches: true}
+	b.approve(b.report(doubtful))
+	b.expect("[size=100GB..] [] db=")
+	if request := b.report(doubtful); request != "" {
+		t.Errorf("after the approval: %s", request)
+	}
+	b.expect("[size=100GB..] [wwn.600224] db=")
+	b.cluster.Spec.Storage.Match = "size=4TB.."
+	b.expect("[size=4TB..] [] db=")
+}

@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,6 +41,26 @@ func (w diskSelection) keepsApproval(id string) bool {
 		len(w.Disks) > 0 && storage.DiskID(id).OfPart()
 }
 
+// matchTag starts the approval of a disk that its match selects, but that may be a PersistentVolume. It expires when the match changes.
+const matchTag = "match:"
+
+// approvalOf returns a disk's entry in status.disksApproved, without its node.
+func (w diskSelection) approvalOf(id string) string {
+	if w.keepsApproval(id) {
+		return id
+	}
+	return fmt.Sprintf("%s%08x/%s", matchTag, crc32.ChecksumIEEE([]byte(strings.Join(w.Matches, "\n"))), id)
+}
+
+// approvedDisk returns the disk of an entry, and whether the approval still applies.
+func (w diskSelection) approvedDisk(entry string) (id string, applies bool) {
+	if !strings.HasPrefix(entry, matchTag) {
+		return entry, w.keepsApproval(entry)
+	}
+	_, id, _ = strings.Cut(entry, "/")
+	return id, w.approvalOf(id) == entry
+}
+
 // wantsApproval reports whether the user is asked to approve a disk.
 func (w diskSelection) wantsApproval(d observe.BlankDisk) bool {
 	matches := func(expressions []string, text string) bool {
@@ -48,7 +69,8 @@ func (w diskSelection) wantsApproval(d observe.BlankDisk) bool {
 			return matched
 		})
 	}
-	return w.rest || d.Matches && w.keepsApproval(string(d.ID)) || matches(w.names, d.Name) || matches(w.devices, "/dev/"+d.Name)
+	return w.rest || d.Matches && (len(w.Matches) > 0 || w.keepsApproval(string(d.ID))) ||
+		matches(w.names, d.Name) || matches(w.devices, "/dev/"+d.Name)
 }
 
 // selectorsOf returns the disk selectors for a node. Selectors in the node's entry in spec.Nodes replace the cluster-wide selectors. If
@@ -94,7 +116,8 @@ func diskSelectionOf(spec v1alpha1.StorageSpec, node string, approved []string) 
 		}
 	}
 	for _, one := range approved {
-		if at, id, _ := strings.Cut(one, "/"); at == node && w.keepsApproval(id) {
+		at, entry, _ := strings.Cut(one, "/")
+		if id, applies := w.approvedDisk(entry); at == node && applies {
 			w.Disks = append(w.Disks, id)
 		}
 	}

@@ -350,7 +350,8 @@ type CephClusterStatus struct {
 	// +optional
 	// +listType=atomic
 	DisksLeft []DiskLeft `json:"disksLeft,omitempty"`
-	// DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK.
+	// DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK. An approval that
+	// lasts only until the match changes is NODE/match:CHECKSUM/DISK.
 	//
 	// +optional
 	// +listType=atomic
