@@ -124,6 +124,11 @@ type ShareNFS struct {
 	// +kubebuilder:validation:MaxItems=100
 	// +kubebuilder:validation:items:MaxLength=49
 	Allow []string `json:"allow"`
+	// AllowPods confirms that the pods of all tenants may mount the share. Without it, a network that has the addresses of pods is refused,
+	// unless the Service has the type ClusterIP.
+	//
+	// +optional
+	AllowPods bool `json:"allowPods,omitempty"`
 	// +optional
 	ReadOnly bool `json:"readOnly,omitempty"`
 	// NoRootSquash gives the clients' root all rights, instead of those of nobody.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -96,7 +97,7 @@ func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
 		return err
 	}
 	err = p.call(ctx, pod, now, hashes)
-	p.warnings = append(p.warnings, p.findWarnings(ctx, wanted)...)
+	p.warnings = append(p.warnings, p.findWarnings(ctx, wanted, s.Spec.NFS)...)
 	return cmp.Or(p.moveIfIsolated(ctx, source, now), err)
 }
 
@@ -105,10 +106,16 @@ func (p *pass) chooseShare(
 	ctx context.Context, s *v1alpha1.Share, source *corev1.CSIPersistentVolumeSource, now share.Config,
 ) (share.Share, error) {
 	wanted, err := parseSpec(s)
-	if wanted.NFS != nil && s.Spec.Service.Type != corev1.ServiceTypeClusterIP {
+	stored := now.Share(s.Name)
+	if err == nil && wanted.NFS != nil && s.Spec.Service.Type != corev1.ServiceTypeClusterIP {
 		wanted.NFS.Except = networksOfNodes(p.cluster.Nodes, wanted.NFS.Allow)
+		var served []netip.Prefix
+		if stored != nil && stored.NFS != nil {
+			served = stored.NFS.Allow
+		}
+		err = p.checkNoPodsAllowed(ctx, wanted.NFS, s.Spec.NFS, served)
 	}
-	switch stored := now.Share(s.Name); {
+	switch {
 	case len(now.Shares) == 0:
 		if err == nil {
 			wanted.Volume, err = p.locate(ctx, source)

@@ -33,7 +33,7 @@ func spaceOf(s csiclient.Space) v1alpha1.ShareSpace {
 }
 
 // findWarnings returns those that the server cannot know.
-func (p *pass) findWarnings(ctx context.Context, s share.Share) (list []string) {
+func (p *pass) findWarnings(ctx context.Context, s share.Share, spec *v1alpha1.ShareNFS) (list []string) {
 	if p.service.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		return nil
 	}
@@ -42,21 +42,32 @@ func (p *pass) findWarnings(ctx context.Context, s share.Share) (list []string) 
 		list = append(list, "the load balancer uses a node's address, as that of k3s does. The address changes when the server moves, so "+
 			"clients then hang, and a second Share cannot get the port: install one that has its own addresses, such as MetalLB")
 	}
-	if s.NFS == nil {
-		return list
-	}
-	addresses, err := p.podAddresses.get(ctx, p.API)
-	if err != nil {
-		return append(list, "it is unknown whether pods have addresses in spec.nfs.allow: "+err.Error())
-	}
-	for _, network := range s.NFS.Allow {
-		admitsPod := func(a netip.Addr) bool { return network.Contains(a) && s.NFS.Allows(a) }
-		if !network.IsSingleIP() && slices.ContainsFunc(addresses, admitsPod) {
-			list = append(list, fmt.Sprintf("pods have addresses in %s, so any tenant's pod may mount the share: in spec.nfs.allow, list only "+
-				"the clients' addresses or a smaller network", network))
-		}
+	if err := p.checkNoPodsAllowed(ctx, s.NFS, spec, nil); err != nil {
+		list = append(list, err.Error())
 	}
 	return list
+}
+
+// checkNoPodsAllowed returns an error if a network would let any tenant's pod mount a share, unless the spec confirms that. It skips the
+// networks that are served already.
+func (p *pass) checkNoPodsAllowed(ctx context.Context, access *share.NFSAccess, spec *v1alpha1.ShareNFS, served []netip.Prefix) error {
+	if access == nil || spec != nil && spec.AllowPods {
+		return nil
+	}
+	for _, network := range access.Allow {
+		if network.IsSingleIP() || slices.Contains(served, network) {
+			continue
+		}
+		addresses, err := p.podAddresses.get(ctx, p.API)
+		if err != nil {
+			return fmt.Errorf("it is unknown whether pods have addresses in spec.nfs.allow: %w", err)
+		}
+		if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return network.Contains(a) && access.Allows(a) }) {
+			return newProblem(v1alpha1.ReasonInvalidSpec, "pods have addresses in %s, so any tenant's pod may mount the share: in "+
+				"spec.nfs.allow, list only the clients' addresses or a smaller network, or set spec.nfs.allowPods", network)
+		}
+	}
+	return nil
 }
 
 // podAddresses caches the addresses of the pods of all namespaces. A network plugin need not take them from the nodes' podCIDRs.

@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -39,6 +40,7 @@ func TestTheStatusWarnsOfANodesAddressAndOfAllowedPods(t *testing.T) {
 	b.edit(func(s *v1alpha1.ShareSpec) {
 		s.Service.Type, s.NFS = "", &v1alpha1.ShareNFS{Allow: []string{"172.16.0.0/12", "192.168.0.0/16"}, ReadOnly: true}
 	})
+	allowPods := func(on bool) { b.edit(func(s *v1alpha1.ShareSpec) { s.NFS.AllowPods = on }) }
 	find := b.FindCluster
 	b.FindCluster = func(ctx context.Context) (Cluster, error) {
 		c, err := find(ctx)
@@ -50,8 +52,18 @@ func TestTheStatusWarnsOfANodesAddressAndOfAllowedPods(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: name}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: address}}},
 		}))
 	}
+	b.settle()
+	if ready := meta.FindStatusCondition(b.share().Status.Conditions, v1alpha1.Ready); ready.Reason != v1alpha1.ReasonInvalidSpec ||
+		b.api.Get(t.Context(), b.serverKey(), &corev1.Service{}) == nil {
+		t.Fatalf("a new share that all pods could mount is served: %+v", ready)
+	}
+	allowPods(true)
 	b.addPod("10.0.0.1")
 	b.settle()
+	if got := b.share().Status.Warnings; len(got) > 0 {
+		t.Errorf("with allowPods: %q", got)
+	}
+	allowPods(false) // a network that is served already only causes a warning
 	for address, want := range map[string]int{"192.168.0.50": 1, "192.168.0.2": 2} {
 		var service corev1.Service
 		b.must(b.api.Get(t.Context(), b.serverKey(), &service))
