@@ -3,6 +3,8 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -45,7 +47,7 @@ func (r Ratios) complete(rest Ratios) (Ratios, error) {
 }
 
 // EnsureRatios sets the ratios if they differ from those of the last call. A ratio that is no longer set gets Ceph's default back, and one
-// that was never set keeps the value that an administrator may have given it.
+// that was never set keeps the value that an administrator may have given it. A change ends the reserve (ReserveKey).
 func EnsureRatios(ctx context.Context, c commands.Conn, desired Ratios) error {
 	var previous recordedRatios
 	if err := loadJSON(ctx, c, ratiosKey, &previous); err != nil || previous == (recordedRatios{Ratios: desired}) {
@@ -56,6 +58,13 @@ func EnsureRatios(ctx context.Context, c commands.Conn, desired Ratios) error {
 	}
 	m, err := commands.OSDDump(ctx, c)
 	if err != nil {
+		return err
+	}
+	var reserve reserveRecord // its ratios count as set, and so give way to Ceph's defaults
+	if value, err := commands.ConfigKeyGet(ctx, c, ReserveKey); err == nil && json.Unmarshal(value, &reserve) == nil &&
+		reserve.explains(ratiosOf(m)) {
+		previous.Ratios = previous.or(reserve.To)
+	} else if err != nil && !errors.Is(err, fault.NotFound) {
 		return err
 	}
 	remaining := func(wasSet, byDefault, now float64) float64 {
@@ -73,6 +82,9 @@ func EnsureRatios(ctx context.Context, c commands.Conn, desired Ratios) error {
 		return err
 	}
 	if err := storeJSON(ctx, c, ratiosKey, recordedRatios{desired.or(previous.Ratios), true}); err != nil {
+		return err
+	}
+	if err := commands.ConfigKeyRemove(ctx, c, ReserveKey); err != nil {
 		return err
 	}
 	if err := setRatios(ctx, c, m.FullRatio, all); err != nil {

@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -77,6 +79,29 @@ func StartReserve(ctx context.Context, c commands.Conn, capacity storage.Bytes) 
 		return err
 	}
 	return changeReserve(ctx, c, ratiosOf(m), ratiosFor(capacity))
+}
+
+// EnableReserve lets the ratios of a cluster that has no OSDs yet follow its size. An administrator's later ratios stay.
+func EnableReserve(ctx context.Context, c commands.Conn) error {
+	m, err := commands.OSDDump(ctx, c)
+	if err != nil {
+		return err
+	}
+	return changeReserve(ctx, c, ratiosOf(m), ratiosOf(m))
+}
+
+// ReserveChecks reports a small cluster that still has Ceph's full ratio. The function returns the next step.
+func (s Snapshot) ReserveChecks(nextStep func(wanted Ratios) string) []health.Check {
+	wanted, _, ok := s.WantedRatios()
+	if !ok || wanted.Full == placement.DefaultFullRatio || s.OSDMap.FullRatio < placement.DefaultFullRatio-0.001 {
+		return nil
+	}
+	action := nextStep(wanted)
+	return []health.Check{{
+		Code: string(codes.ReserveLow), Severity: health.Info, Action: action,
+		Message: fmt.Sprintf("writes stop only at %.0f %%, so one fast copy can overrun OSDs this small; to stop them at %.0f %%, %s",
+			100*s.OSDMap.FullRatio, 100*wanted.Full, action),
+	}}
 }
 
 // ResumeReserve restores ReserveKey after the monitors were rebuilt, if the OSD map has ratios that look like the reserve's.

@@ -47,7 +47,6 @@ func WhyNotReported(c Code, kind Kind) string {
 			MachineRefused:     "the nodes have no supervisors",
 			BackupCommandsLost: "a VolumeProtection has no commands",
 			KeysExposed:        "the operator does not know why a node is gone",
-			ReserveLow:         "the CephCluster has the ratios",
 			KeysRotating:       "there is no `holdfast keys rotate`",
 			NetworkUnencrypted: "the encryption is chosen when the cluster is created",
 		},

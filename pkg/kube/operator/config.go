@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
@@ -85,7 +86,7 @@ func (c *clusterReconciler) reconcileConfig(
 			refused = nil
 		}
 		c.configWarnings.Set("spec.cephConfig: ", refused)
-		return errors.Join(admin.RestoreInitialWeight(ctx, reached), err, setRatios(ctx, reached, storage))
+		return errors.Join(admin.RestoreInitialWeight(ctx, reached), err, setRatios(ctx, reached, storage, seen.TotalOSDs() == 0))
 	}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if !seen.Status.MgrMap.Available {
 		return nil
@@ -119,13 +120,24 @@ func setOptions(ctx context.Context, cluster ceph.Cluster, wanted options) (refu
 	return append(refused, more...), err
 }
 
-func setRatios(ctx context.Context, cluster ceph.Cluster, spec v1alpha1.RookStorageFields) error {
+// setRatios applies the spec's ratios. Without them, a new cluster gets the reserve that fits its size.
+func setRatios(ctx context.Context, cluster ceph.Cluster, spec v1alpha1.RookStorageFields, isNew bool) error {
 	number := func(n json.Number) float64 { value, _ := n.Float64(); return value } // 0 if the field is not set
-	err := admin.EnsureRatios(ctx, cluster, admin.Ratios{
-		NearFull: number(spec.NearFullRatio), BackfillFull: number(spec.BackfillFullRatio), Full: number(spec.FullRatio),
-	})
+	wanted := admin.Ratios{NearFull: number(spec.NearFullRatio), BackfillFull: number(spec.BackfillFullRatio), Full: number(spec.FullRatio)}
+	err := admin.EnsureRatios(ctx, cluster, wanted)
+	if err == nil && isNew && wanted == (admin.Ratios{}) {
+		err = admin.EnableReserve(ctx, cluster)
+	}
 	if err != nil {
 		return fmt.Errorf("spec.storage.nearFullRatio, backfillFullRatio and fullRatio: %w", err)
 	}
 	return nil
+}
+
+func (c *clusterReconciler) reserveChecks(name client.ObjectKey) []health.Check {
+	seen, _ := c.observer.Last(name)
+	return seen.ReserveChecks(func(wanted admin.Ratios) string {
+		return fmt.Sprintf("set spec.storage.nearFullRatio to %v, backfillFullRatio to %v and fullRatio to %v, once all OSDs are below the first",
+			wanted.NearFull, wanted.BackfillFull, wanted.Full)
+	})
 }

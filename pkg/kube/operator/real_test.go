@@ -19,8 +19,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
@@ -147,17 +149,34 @@ func (b *realBed) testSettings(t *testing.T) {
 	if _, err := b.pool(t, "vms", spec); err != nil || strings.Contains(b.ceph.Tool(t, "ceph", "osd", "dump"), "nosizechange") {
 		t.Errorf("the flags are not cleared: %v", err)
 	}
-	noError(t, setRatios(t.Context(), b.site, v1alpha1.RookStorageFields{FullRatio: "0.875"}))
-	if dump := b.ceph.Tool(t, "ceph", "osd", "dump"); !strings.Contains(dump, "full_ratio 0.875\nbackfillfull_ratio 0.875\n") {
-		t.Errorf("the ratios are not set:\n%s", dump)
-	}
-	noError(t, setRatios(t.Context(), b.site, v1alpha1.RookStorageFields{}))
+	b.testRatios(t)
 	refused, err := setOptions(t.Context(), b.site, options{"global": {"fsid": "0", "no_such_option": "1"}, "osd": {"osd_max_scrubs": "2"}})
 	if got := b.ceph.Tool(t, "ceph", "config", "get", "osd", "osd_max_scrubs"); err != nil || len(refused) != 2 || got[0] != '2' {
 		t.Errorf("the valid option is %s; refused %q, %v", got, refused, err)
 	}
 	if refused, err := setOptions(t.Context(), b.site, nil); err != nil || refused != nil {
 		t.Errorf("remove the options: %q, %v", refused, err)
+	}
+}
+
+// testRatios gives a new cluster with one OSD of 4 GiB its reserve, until the spec sets a ratio.
+func (b *realBed) testRatios(t *testing.T) {
+	small := admin.Snapshot{Pools: []ceph.PoolInfo{{Size: 1}}, Usage: map[int]survey.Usage{0: {KB: 4 << 20}}}
+	small.OSDMap.OSDs = []commands.OSD{{In: 1}}
+	for _, step := range []struct {
+		spec  v1alpha1.RookStorageFields
+		isNew bool
+		want  string
+	}{
+		{v1alpha1.RookStorageFields{}, true, "full_ratio 0.75\nbackfillfull_ratio 0.7\nnearfull_ratio 0.65\n"},
+		{v1alpha1.RookStorageFields{FullRatio: "0.875"}, false, "full_ratio 0.875\nbackfillfull_ratio 0.875\nnearfull_ratio 0.85\n"},
+		{v1alpha1.RookStorageFields{}, false, "full_ratio 0.95\n"},
+	} {
+		noError(t, setRatios(t.Context(), b.site, step.spec, step.isNew))
+		_, err := admin.FollowReserve(t.Context(), b.site, small)
+		if dump := b.ceph.Tool(t, "ceph", "osd", "dump"); err != nil || !strings.Contains(dump, "\n"+step.want) {
+			t.Errorf("with %+v: %v\n%s", step.spec, err, dump)
+		}
 	}
 }
 

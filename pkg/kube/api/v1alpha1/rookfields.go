@@ -114,7 +114,7 @@ type RookStorageFields struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == 0",message="spec.storage.osdMaxUpdatesInParallel: the OSDs of one node restart together, if Ceph allows it: leave it out"
 	OSDMaxUpdatesInParallel int `json:"osdMaxUpdatesInParallel,omitempty"`
-	// FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95.
+	// FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95, or less in a small cluster.
 	//
 	// +optional
 	// +kubebuilder:validation:Schemaless

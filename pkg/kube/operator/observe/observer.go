@@ -236,7 +236,6 @@ func (o *Observer) Notify(ctx context.Context, name types.NamespacedName) {
 // omittedDuties has the recurring repairs that the cluster's controller leaves out.
 var omittedDuties = map[rollout.Duty]string{
 	rollout.RecreateFilesystem: "each CephFilesystem recreates its own file system, with the pools of its spec",
-	rollout.FitReserve:         "the CephCluster has the ratios",
 	rollout.ReserveSnapshots:   "the CSI controller cannot tell the snapshots of backups from those of users",
 }
 

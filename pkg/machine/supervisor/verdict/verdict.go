@@ -22,7 +22,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
-	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
 // LostAddressAction tells the user how to continue without the cluster's address.
@@ -147,20 +146,11 @@ func (f Facts) RestoreFileCommand(osd int) string {
 	return f.Command("osd", "restore-file", strconv.Itoa(osd))
 }
 
-// reserveChecks reports a small cluster that still has Ceph's full ratio.
 func (f Facts) reserveChecks() []health.Check {
-	wanted, _, ok := f.Observed.WantedRatios()
-	if has := f.Observed.OSDMap.FullRatio; !ok || wanted.Full == placement.DefaultFullRatio || has < placement.DefaultFullRatio-0.001 {
-		return nil
-	}
-	action := fmt.Sprintf("run `%s`, which takes effect once all OSDs are less than %.0f %% full",
-		f.Command("ceph", "--", "config-key", "set", admin.ReserveKey, admin.ReserveOn), 100*wanted.NearFull)
-	return []health.Check{{
-		Code: string(codes.ReserveLow), Severity: health.Info,
-		Action: action,
-		Message: fmt.Sprintf("writes stop only at %.0f %%, so one fast copy can overrun OSDs this small; to stop them at %.0f %%, %s",
-			100*f.Observed.OSDMap.FullRatio, 100*wanted.Full, action),
-	}}
+	return f.Observed.ReserveChecks(func(wanted admin.Ratios) string {
+		return fmt.Sprintf("run `%s`, which takes effect once all OSDs are less than %.0f %% full",
+			f.Command("ceph", "--", "config-key", "set", admin.ReserveKey, admin.ReserveOn), 100*wanted.NearFull)
+	})
 }
 
 func (f Facts) savedChecks() []health.Check {
