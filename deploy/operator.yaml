@@ -13,7 +13,7 @@ rules:
     resources: [nodes, persistentvolumes] # to place monitors, and to find the volumes that deleting a cluster would destroy
     verbs: [get, list, watch]
   - apiGroups: [""]
-    resources: [nodes] # to set one taint on dead nodes; the policy holdfast-taints denies other changes
+    resources: [nodes] # to taint dead nodes, and to annotate those with data for autoscalers; the policy holdfast-taints denies other changes
     verbs: [patch]
   - apiGroups: [""]
     resources: [pods] # to check that a node has room before it adds resource requests to a running daemon
@@ -313,8 +313,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-objects}
 spec: {policyName: holdfast-objects, validationActions: [Deny]}
 ---
-# RBAC cannot limit a patch to one field of a node, so this policy does. The operator changes only the taint
-# node.kubernetes.io/out-of-service, and only if a CephCluster sets spec.disruptionManagement.taintOutOfServiceAfter.
+# RBAC cannot limit a patch to one field of a node, so this policy does. The operator changes only the annotations that keep autoscalers
+# from deleting a node, and the taint node.kubernetes.io/out-of-service if a CephCluster sets spec.disruptionManagement.taintOutOfServiceAfter.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-taints}
@@ -328,14 +328,21 @@ spec:
   variables:
     - {name: was, expression: "oldObject.spec.?taints.orValue([]).filter(t, t.key != 'node.kubernetes.io/out-of-service')"}
     - {name: is, expression: "object.spec.?taints.orValue([]).filter(t, t.key != 'node.kubernetes.io/out-of-service')"}
+    - {name: before, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "object.metadata.?annotations.orValue({})"}
+    - name: pins
+      expression: >-
+        ['holdfast.io/pinned-by', 'holdfast.io/pinned-with', 'karpenter.sh/do-not-disrupt', 'karpenter.sh/do-not-repair',
+        'cluster-autoscaler.kubernetes.io/scale-down-disabled']
   validations:
     - expression: >-
         variables.is == variables.was && object.spec.?unschedulable.orValue(false) == oldObject.spec.?unschedulable.orValue(false) &&
         object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
-        object.metadata.?annotations.orValue({}) == oldObject.metadata.?annotations.orValue({}) &&
+        variables.before.all(key, key in variables.pins || key in variables.after) &&
+        variables.after.all(key, key in variables.pins || key in variables.before && variables.before[key] == variables.after[key]) &&
         object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([]) &&
         object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
-      message: Holdfast's operator may change the taint node.kubernetes.io/out-of-service of a node, and nothing else
+      message: Holdfast's operator may change only a node's taint node.kubernetes.io/out-of-service and its annotations for autoscalers
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -352,7 +359,7 @@ spec:
   matchConstraints:
     objectSelector: {matchExpressions: [{key: holdfast.io/cluster, operator: Exists}]}
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node], operations: [UPDATE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node, holdfast-csi-rbd-node-encrypted], operations: [UPDATE]}
   matchConditions:
     - {name: user, expression: "!request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
     - {name: managed, expression: "'holdfast.io/cluster' in object.metadata.?labels.orValue({})"}

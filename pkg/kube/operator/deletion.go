@@ -36,7 +36,10 @@ func (c *clusterReconciler) releaseRetained(ctx context.Context, cluster client.
 			}
 		}
 	}
-	return again, nil
+	if again.RequeueAfter == 0 { // until then, the cluster can return with the data on its nodes
+		err = c.disruption.UnpinNodes(ctx, cluster)
+	}
+	return again, err
 }
 
 // isDeleted reports whether an updated object is marked for deletion.

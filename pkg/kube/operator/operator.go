@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/backups"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/disruption"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/resources"
@@ -162,7 +163,7 @@ func setUpTenantKinds(manager ctrl.Manager, c *currentCluster) (t tenantKinds, e
 		return t, err
 	}
 	read := func(ctx context.Context) (metrics.Families, error) {
-		return t.backups.Metrics(ctx, shareChecksOrUnknown(ctx, c.Log, t.shares.Checks)...)
+		return t.backups.Metrics(ctx, append(shareChecksOrUnknown(ctx, c.Log, t.shares.Checks), c.get().checksForMetrics()...)...)
 	}
 	return t, manager.Add(&metricsServer{api: api, namespace: c.Namespace, log: c.Log, read: read})
 }
@@ -184,7 +185,9 @@ func ownPod(ctx context.Context, api client.Reader, c Config) (corev1.PodSpec, e
 func slimNode(object any) (any, error) {
 	if n, ok := object.(*corev1.Node); ok {
 		n.ManagedFields, n.Status.Images = nil, nil
-		maps.DeleteFunc(n.Annotations, func(key, _ string) bool { return key != v1alpha1.Drain && key != v1alpha1.MonitorIP })
+		maps.DeleteFunc(n.Annotations, func(key, _ string) bool {
+			return key != v1alpha1.Drain && key != v1alpha1.MonitorIP && !disruption.IsPin(key)
+		})
 	}
 	return object, nil
 }

@@ -77,6 +77,9 @@ func (p *clusterPass) steps() []clusterStep {
 		{"run monitors and managers", func(ctx context.Context) error {
 			return c.applyMonitorsAndManagers(ctx, p.cluster, p.objects, p.id, p.monitors)
 		}, 1},
+		{"protect the nodes with data from autoscalers", func(ctx context.Context) error {
+			return c.disruption.PinNodes(ctx, p.name, p.seen)
+		}, 12},
 		{"report the daemons", p.reportDaemons, stopsPass},
 		{"handle drained and lost nodes", p.handleNodes, stopsPass},
 		{"set Ceph's options", func(context.Context) error {

@@ -81,6 +81,7 @@ func TestTheOperatorMayChangeOneTaintOfANodeAndNothingElse(t *testing.T) {
 		{"another taint goes", func(n *corev1.Node) { n.Spec.Taints = []corev1.Taint{out} }, false},
 		{"a label changes", func(n *corev1.Node) { n.Labels = map[string]string{"a": "c"} }, false},
 		{"an annotation comes", func(n *corev1.Node) { n.Annotations = map[string]string{"a": "b"} }, false},
+		{"autoscalers must keep it", func(n *corev1.Node) { n.Annotations = map[string]string{"karpenter.sh/do-not-repair": "true"} }, true},
 		{"it is cordoned", func(n *corev1.Node) { n.Spec.Unschedulable = true }, false},
 	} {
 		was := &corev1.Node{

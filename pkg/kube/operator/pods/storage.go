@@ -249,8 +249,18 @@ func NodeOfPod(pod *corev1.PodTemplateSpec) string {
 func pinToData(pod *corev1.PodTemplateSpec, node string) {
 	pod.Spec.Affinity, pod.Spec.Tolerations = onNode(node), tolerateUnreachable()
 	pod.Annotations = merged(pod.Annotations, map[string]string{
-		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+		doNotDisrupt: "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
 	})
+}
+
+const doNotDisrupt = "karpenter.sh/do-not-disrupt"
+
+// NodeWithData returns the node that has a daemon's data, or "" if the daemon has none or can move.
+func NodeWithData(pod *corev1.PodTemplateSpec) string {
+	if pod.Annotations[doNotDisrupt] != "true" {
+		return ""
+	}
+	return NodeOfPod(pod)
 }
 
 func onNode(node string) *corev1.Affinity {
