@@ -3,7 +3,7 @@
 # Also enable the matching CSI component: see "components" in deploy/kustomization.yaml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: # the CRDs as published with external-snapshotter v8.6.0
+resources: # the CRDs as published with external-snapshotter v8.7.1
   - ../snapshots
   - crd/groupsnapshot.storage.k8s.io_volumegroupsnapshotclasses.yaml
   - crd/groupsnapshot.storage.k8s.io_volumegroupsnapshotcontents.yaml

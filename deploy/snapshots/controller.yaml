@@ -88,7 +88,7 @@ spec:
                 labelSelector: {matchLabels: {app.kubernetes.io/name: snapshot-controller}}
       containers:
         - name: snapshot-controller
-          image: registry.k8s.io/sig-storage/snapshot-controller:v8.6.0
+          image: registry.k8s.io/sig-storage/snapshot-controller:v8.7.1
           imagePullPolicy: IfNotPresent
           args:
             - --leader-election

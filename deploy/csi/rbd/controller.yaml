@@ -70,7 +70,7 @@ spec:
         # count is the number of concurrent calls to the driver. kube-controller-manager binds claims to volumes, and its own
         # default of 20 requests per second allows about four claims per second.
         - name: provisioner
-          image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+          image: registry.k8s.io/sig-storage/csi-provisioner:v6.4.1
           imagePullPolicy: IfNotPresent
           args:
             - --csi-address=/csi/csi.sock
@@ -94,7 +94,7 @@ spec:
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts: [{name: socket, mountPath: /csi}]
         - name: attacher
-          image: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+          image: registry.k8s.io/sig-storage/csi-attacher:v4.13.1
           imagePullPolicy: IfNotPresent
           args:
             - --csi-address=/csi/csi.sock
@@ -109,7 +109,7 @@ spec:
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts: [{name: socket, mountPath: /csi}]
         - name: resizer
-          image: registry.k8s.io/sig-storage/csi-resizer:v2.2.0
+          image: registry.k8s.io/sig-storage/csi-resizer:v2.3.1
           imagePullPolicy: IfNotPresent
           args:
             - --csi-address=/csi/csi.sock
@@ -125,7 +125,7 @@ spec:
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts: [{name: socket, mountPath: /csi}]
         - name: snapshotter
-          image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
+          image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.1
           imagePullPolicy: IfNotPresent
           args:
             - --csi-address=/csi/csi.sock

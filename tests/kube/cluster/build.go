@@ -17,10 +17,10 @@ import (
 // Versions of the cluster's components; the modules under tests/kube pin them.
 const (
 	kubernetesVersion  = "1.36.3"
-	provisionerVersion = "v6.3.0"
-	attacherVersion    = "v4.12.0"
-	resizerVersion     = "v2.2.0"
-	snapshotterVersion = "v8.6.0"
+	provisionerVersion = "v6.4.1"
+	attacherVersion    = "v4.13.1"
+	resizerVersion     = "v2.3.1"
+	snapshotterVersion = "v8.7.1"
 	metadataVersion    = "v1.0.0"
 	registryVersion    = "3.2.0"
 )
@@ -32,7 +32,7 @@ func (c *Cluster) program(name string) string { return filepath.Join(c.programDi
 // build.
 func (c *Cluster) programDir() string {
 	digest := sha256.New()
-	for _, source := range []string{"build/go.sum", "build/tools.go", "registry/go.sum", "snapshotmetadata/go.sum"} {
+	for _, source := range []string{"build/go.sum", "build/tools.go", "registry/go.sum", "sidecars/go.sum", "snapshotmetadata/go.sum"} {
 		data, err := os.ReadFile(filepath.Join(c.Repo, "tests/kube", source))
 		if err != nil {
 			data = []byte(err.Error())
@@ -106,17 +106,15 @@ func (c *Cluster) buildKubernetes(ctx context.Context) error {
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"} {
 		arguments = append(arguments, "k8s.io/kubernetes/cmd/"+name)
 	}
-	arguments = append(arguments,
-		"github.com/kubernetes-csi/external-provisioner/v6/cmd/csi-provisioner",
-		"github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher",
-		"github.com/kubernetes-csi/external-resizer/v2/cmd/csi-resizer",
-		"github.com/kubernetes-csi/external-snapshotter/v8/cmd/csi-snapshotter",
-		"github.com/kubernetes-csi/external-snapshotter/v8/cmd/snapshot-controller",
-		"./pause")
+	arguments = append(arguments, "./pause")
 	if err := c.goBuild(ctx, "tests/kube/build", arguments...); err != nil {
 		return err
 	}
 	if err := c.goBuild(ctx, "tests/kube/build", "-ldflags", flags, "-o", c.program("etcd"), "go.etcd.io/etcd/server/v3"); err != nil {
+		return err
+	}
+	// The sidecars have their own module, because they need newer libraries than Kubernetes.
+	if err := c.goBuild(ctx, "tests/kube/sidecars", "-ldflags", "-s -w", "-o", c.programDir()+"/", "tool"); err != nil {
 		return err
 	}
 	if err := c.goBuild(ctx, "tests/kube/snapshotmetadata", "-ldflags", "-s -w", "-o", c.programDir()+"/",
