@@ -5,6 +5,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - csi/rights.yaml
+  - csi/passphrase.yaml
   - csi/csidriver.yaml
   - csi/attach.yaml
   - csi/node.yaml

@@ -45,6 +45,9 @@ type Users struct {
 	Passphrase storage.Secret
 	// OldPassphrase opens keys that have not been rewrapped with the current passphrase yet. It may be empty.
 	OldPassphrase storage.Secret
+	// AllNodesGetPassphrase also puts the passphrase into the Secret of unencrypted RBD volumes, which kubelet sends to every node that
+	// mounts one. That is for installations whose classes or volumes name that Secret: their parameters cannot change.
+	AllNodesGetPassphrase bool
 }
 
 // Passphrases returns the secrets that unlock encrypted volumes, keyed by their names in CSI calls.
@@ -96,8 +99,11 @@ func secretOf(name string, data map[string]string) Object {
 	return Object{APIVersion: "v1", Kind: "Secret", Metadata: metaOf(name), Type: "Opaque", StringData: data}
 }
 
+// EncryptedNode is the role of the nodes' Secret that has the passphrase.
+const EncryptedNode = "node-encrypted"
+
 // SecretOfClass returns the name of the Secret that StorageClasses refer to. The type is "rbd" or "cephfs", and the role "provisioner" or
-// "node".
+// "node". Encrypted RBD volumes have the role EncryptedNode.
 func SecretOfClass(volumeType, role string) string { return "holdfast-csi-" + volumeType + "-" + role }
 
 // SecretsOfClasses returns the Secrets that StorageClasses refer to. They contain the users' keys.
@@ -108,9 +114,14 @@ func SecretsOfClasses(users Users) []Object {
 		maps.Copy(data, users.Passphrases())
 		return data
 	}
+	plain := Credentials(users.Entities[config.Node])
+	if users.AllNodesGetPassphrase {
+		plain = opening(config.Node)
+	}
 	return []Object{
 		secretOf(SecretOfClass("rbd", "provisioner"), opening(config.Provisioner)),
-		secretOf(SecretOfClass("rbd", "node"), opening(config.Node)),
+		secretOf(SecretOfClass("rbd", "node"), plain),
+		secretOf(SecretOfClass("rbd", EncryptedNode), opening(config.Node)),
 		secretOf(SecretOfClass("cephfs", "provisioner"), Credentials(users.Entities[config.Provisioner])),
 		secretOf(SecretOfClass("cephfs", "node"), Credentials(users.Entities[config.Node])),
 	}
@@ -159,4 +170,12 @@ func Manifest(objects []Object) ([]byte, error) {
 		out.Write(data)
 	}
 	return out.Bytes(), nil
+}
+
+// AllNodesGetPassphrase returns the value that the field of Users had for a result of Manifest.
+func AllNodesGetPassphrase(manifest []byte) bool {
+	return slices.ContainsFunc(bytes.Split(manifest, []byte("\n---\n")), func(document []byte) bool {
+		var o Object
+		return yaml.Unmarshal(document, &o) == nil && o.Metadata.Name == SecretOfClass("rbd", "node") && o.StringData[kms.Passphrase] != ""
+	})
 }

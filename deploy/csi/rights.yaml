@@ -105,7 +105,7 @@ metadata: {name: holdfast-csi-rbd-secrets, namespace: holdfast-system}
 rules:
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node]
+    resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node, holdfast-csi-rbd-node-encrypted]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

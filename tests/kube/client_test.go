@@ -28,7 +28,7 @@ func TestKubernetesAsAClient(t *testing.T) {
 		t.Skip("needs a cluster of its own: run `make test-long PARTS=kube-client`")
 	}
 	s := need(t)
-	for _, secret := range []string{"holdfast-csi-rbd-provisioner", "holdfast-csi-rbd-node"} {
+	for _, secret := range []string{"holdfast-csi-rbd-provisioner", "holdfast-csi-rbd-node-encrypted"} {
 		s.mustKubectl(t, "--namespace", cluster.SystemNamespace, "patch", "secret", secret, "--patch",
 			`{"stringData": {"encryptionPassphrase": "the passphrase of a test cluster"}}`)
 	}

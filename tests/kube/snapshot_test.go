@@ -119,6 +119,11 @@ func (s *suite) class(t *testing.T, base, parameter, value string) string {
 		t.Fatalf("StorageClass %s has no parameters", base)
 	}
 	parameters[parameter] = value
+	if parameter == "encrypted" {
+		for _, call := range []string{"stage", "expand"} {
+			parameters["csi.storage.k8s.io/node-"+call+"-secret-name"] = "holdfast-csi-rbd-node-encrypted"
+		}
+	}
 	name := base + "-" + strings.ToLower(parameter)
 	object["metadata"] = map[string]any{"name": name}
 	encoded, err := json.Marshal(object)

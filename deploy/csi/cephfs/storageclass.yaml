@@ -16,6 +16,7 @@ parameters:
   csi.storage.k8s.io/node-stage-secret-namespace: holdfast-system
   csi.storage.k8s.io/node-expand-secret-name: holdfast-csi-cephfs-node
   csi.storage.k8s.io/node-expand-secret-namespace: holdfast-system
+mountOptions: [nosuid, nodev] # otherwise one pod's setuid program or device file gives the other pods its rights
 reclaimPolicy: Delete
 allowVolumeExpansion: true
 # The scheduler checks free capacity first. With Immediate, a claim can exceed the file system's current free space

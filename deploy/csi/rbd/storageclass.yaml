@@ -13,6 +13,7 @@ parameters:
   csi.storage.k8s.io/controller-publish-secret-namespace: holdfast-system
   csi.storage.k8s.io/controller-expand-secret-name: holdfast-csi-rbd-provisioner
   csi.storage.k8s.io/controller-expand-secret-namespace: holdfast-system
+  # A class with encrypted: "true" names holdfast-csi-rbd-node-encrypted in both places, which has the passphrase.
   csi.storage.k8s.io/node-stage-secret-name: holdfast-csi-rbd-node
   csi.storage.k8s.io/node-stage-secret-namespace: holdfast-system
   csi.storage.k8s.io/node-expand-secret-name: holdfast-csi-rbd-node

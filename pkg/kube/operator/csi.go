@@ -47,6 +47,9 @@ func (c *clusterReconciler) reconcileCSI(
 	if err != nil {
 		return err
 	}
+	if users.AllNodesGetPassphrase, err = c.allNodesNeedPassphrase(ctx, cluster.Namespace); err != nil {
+		return err
+	}
 	for _, object := range manifests.Secrets(id.FSID, users) {
 		if err := c.keys.Of(client.ObjectKeyFromObject(cluster), id).RenewCSISecret(ctx, object.Metadata.Name, users); err != nil {
 			return err

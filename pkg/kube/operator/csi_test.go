@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -105,7 +106,7 @@ func TestVolumesOfAnotherCephClusterKeepTheirKeys(t *testing.T) {
 func TestAPassphraseThatTheOperatorReplacesStillOpensVolumes(t *testing.T) {
 	c, show := runningBed(t)
 	show(working())
-	key, secret := client.ObjectKey{Namespace: name.Namespace, Name: "holdfast-csi-rbd-node"}, &corev1.Secret{}
+	key, secret := client.ObjectKey{Namespace: name.Namespace, Name: "holdfast-csi-rbd-node-encrypted"}, &corev1.Secret{}
 	noError(t, c.Get(t.Context(), key, secret))
 	own := string(secret.Data[kms.Passphrase])
 	secret.Data[kms.Passphrase], secret.Data[kms.OldPassphrase] = []byte("new"), []byte(own)
@@ -126,4 +127,28 @@ func TestAPassphraseThatTheOperatorReplacesStillOpensVolumes(t *testing.T) {
 	if string(secret.Data[kms.OldPassphrase]) != "new" || string(secret.Data[entry]) != "newer" {
 		t.Error("a second change has lost a passphrase")
 	}
+}
+
+func TestOnlyNodesWithEncryptedVolumesGetThePassphrase(t *testing.T) {
+	c, show := runningBed(t)
+	const plain, prefix = "holdfast-csi-rbd-node", "csi.storage.k8s.io/node-stage-secret-"
+	class := func(secret string) *storagev1.StorageClass {
+		return &storagev1.StorageClass{
+			ObjectMeta: metav1.ObjectMeta{Name: secret},
+			Parameters: map[string]string{"encrypted": "true", prefix + "name": secret, prefix + "namespace": name.Namespace},
+		}
+	}
+	expect := func(when string, err error, want bool) {
+		t.Helper()
+		noError(t, err)
+		show(working())
+		var secret corev1.Secret
+		noError(t, c.Get(t.Context(), client.ObjectKey{Namespace: name.Namespace, Name: plain}, &secret))
+		if got := len(secret.Data[kms.Passphrase]) > 0; got != want {
+			t.Errorf("%s, the Secret of unencrypted volumes has the passphrase: %t", when, got)
+		}
+	}
+	expect("with an encrypted class", c.Create(t.Context(), class(plain+"-encrypted")), false)
+	expect("with an encrypted class that names it", c.Create(t.Context(), class(plain)), true)
+	expect("without that class, whose volumes may remain", c.Delete(t.Context(), class(plain)), true)
 }

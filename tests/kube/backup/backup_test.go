@@ -94,6 +94,7 @@ func newBed(t *testing.T) bed {
 	class, err := os.ReadFile(filepath.Join(c.Repo, "deploy", "csi", "rbd", "storageclass.yaml"))
 	must(t, err)
 	b.system.apply(t, "%s", strings.NewReplacer("{name: "+rbdClass+"}", "{name: "+sealedClass+"}", "fstype: xfs", "fstype: ext4",
+		"holdfast-csi-rbd-node", "holdfast-csi-rbd-node-encrypted",
 		"reclaimPolicy: Delete", "reclaimPolicy: Retain", "parameters:\n", "parameters:\n  encrypted: \"true\"\n").Replace(string(class)))
 	b.server = startServer(t, c)
 	b.system.kubectl(t, "wait", "cephblockpools", "--all", "--for=condition=Ready", "--timeout=9m")

@@ -38,6 +38,7 @@ func TestOnAnAPIServer(t *testing.T) {
 		name string
 		run  func(*testing.T, server)
 	}{
+		{"kubectl delete -k keeps the passphrase", testPassphraseSurvives},
 		{"Kustomize installs into another namespace", testKustomize},
 		{"the policies refuse there", testPolicies},
 		{"converted files are accepted", testConverted},
@@ -80,6 +81,33 @@ func (s server) kustomize(t *testing.T, files ...string) string {
 		}
 	}
 	return built
+}
+
+func testPassphraseSurvives(t *testing.T, s server) {
+	const secret = "holdfast-csi-rbd-provisioner"
+	own, remove := "--namespace="+deploy.Namespace, []string{"delete", "namespace", deploy.Namespace}
+	s.kubectl(t, "", "apply", "--filename", repo+"/deploy/snapshots/crd")
+	s.kubectl(t, "", "wait", "--for=condition=Established", "--timeout=60s", "customresourcedefinitions", "--all")
+	s.kubectl(t, "", "apply", "--kustomize", repo+"/deploy")
+	s.kubectl(t, "", own, "create", "secret", "generic", secret, "--from-literal=encryptionPassphrase=own")
+	s.expect(t, "has the passphrase", "", remove...)
+	s.kubectl(t, "", "annotate", "namespace", deploy.Namespace, "holdfast.io/delete=yes")
+	s.expect(t, "", "", remove...)
+	s.kubectl(t, "", "annotate", "namespace", deploy.Namespace, "holdfast.io/delete-")
+	s.kubectl(t, "", own, "patch", "secret", secret, `--patch={"data": {"encryptionPassphrase": null}}`)
+	s.expect(t, "", "", remove...)
+	s.kubectl(t, "", own, "patch", "secret", secret, `--patch={"stringData": {"encryptionPassphrase": "own"}}`)
+	s.expect(t, "has the passphrase", "", remove...)
+
+	if _, err := s.Kubectl(t.Context(), "", "delete", "--kustomize", repo+"/deploy", "--wait=false"); err == nil {
+		t.Error("kubectl does not report that it kept the namespace")
+	}
+	if phase := s.kubectl(t, "", "get", "namespace", deploy.Namespace, "--output=jsonpath={.status.phase}"); phase != "Active" {
+		t.Errorf("the namespace is %s", phase)
+	}
+	if left := s.kubectl(t, "", own, "get", "deployments,daemonsets,csidrivers", "--output=name"); left != "" {
+		t.Errorf("kubectl has left %s", left)
+	}
 }
 
 func testKustomize(t *testing.T, s server) {
@@ -133,6 +161,8 @@ func (s server) expect(t *testing.T, want, stdin string, arguments ...string) {
 func testPolicies(t *testing.T, s server) {
 	s.expect(t, "holdfast-taints", "", asOperator, "label", "node", "n1", "a=b")
 	s.expect(t, "", "", asOperator, "taint", "node", "n1", "node.kubernetes.io/out-of-service=holdfast:NoExecute")
+	s.expect(t, "holdfast-taints", "", asOperator, "annotate", "node", "n1", "a=b")
+	s.expect(t, "", "", asOperator, "annotate", "node", "n1", "karpenter.sh/do-not-repair=true", "holdfast.io/pinned-by=storage/ceph")
 	s.expect(t, "holdfast-claims", "", asOperator, "--namespace=default", "create", "secret", "generic", "a")
 	s.expect(t, "", "", asOperator, "--namespace=storage", "create", "secret", "generic", "a")
 	s.expect(t, "", "", asOperator, "annotate", "namespace", "storage", "a=b")

@@ -121,7 +121,7 @@ type RestoredClaim struct {
 	//
 	// +optional
 	AllowUnencrypted bool `json:"allowUnencrypted,omitempty"`
-	// BucketRules also restores a bucket's public policy and lifecycle rules, which can publish or delete objects.
+	// BucketRules also restores a bucket's public policy, lifecycle rules and default retention, which can publish, delete or lock objects.
 	//
 	// +optional
 	BucketRules bool `json:"bucketRules,omitempty"`

@@ -24,6 +24,7 @@ func SlimVolume(object any) (any, error) {
 			slim.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Spec.CSI.Driver, VolumeHandle: v.Spec.CSI.VolumeHandle}
 			if needsPassphrase(v.Spec.CSI) {
 				slim.Spec.CSI.VolumeAttributes = map[string]string{attributeEncrypted: "true"}
+				slim.Spec.CSI.NodeStageSecretRef = v.Spec.CSI.NodeStageSecretRef
 			}
 		}
 		if v.Spec.Local != nil || v.Spec.HostPath != nil {

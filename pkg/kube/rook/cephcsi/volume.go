@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/holdfast-storage/holdfast/csi/manifests"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
@@ -123,8 +124,11 @@ func (pv *PersistentVolume) AdoptedCopy(driver storage.Driver, namespace string)
 	created.Spec.ReclaimPolicy = "Retain"
 	source := *pv.Spec.CSI
 	source.Driver = string(driver)
-	source.Publish, source.Expand, source.Stage = secret("provisioner"), secret("provisioner"), secret("node")
-	source.Grow = secret("node")
+	node := "node"
+	if source.VolumeAttributes["encrypted"] == "true" {
+		node = manifests.EncryptedNode
+	}
+	source.Publish, source.Expand, source.Stage, source.Grow = secret("provisioner"), secret("provisioner"), secret(node), secret(node)
 	created.Spec.CSI = &source
 	return &created
 }
