@@ -156,7 +156,7 @@ metadata:
 rules:
 - apiGroups: [""]
   resources: [secrets]
-  resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node]
+  resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node, holdfast-csi-rbd-node-encrypted]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3034,7 +3034,7 @@ spec:
                     - message: 'spec.storage.flappingRestartIntervalHours: an OSD that exits is restarted without this delay: leave it out'
                       rule: self == 0
                   fullRatio:
-                    description: FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95.
+                    description: FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95, or less in a small cluster.
                     type: number
                     x-kubernetes-validations:
                     - message: 'spec.storage.fullRatio: want a ratio of at most 0.96, because an OSD drops all writes at 0.97, even those that free space'
@@ -5799,7 +5799,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               disksApproved:
-                description: DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK.
+                description: |-
+                  DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK. An approval that
+                  lasts only until the match changes is NODE/match:CHECKSUM/DISK.
                 items:
                   type: string
                 type: array
@@ -10746,6 +10748,11 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  allowPods:
+                    description: |-
+                      AllowPods confirms that the pods of all tenants may mount the share. Without it, a network that has the addresses of pods is refused,
+                      unless the Service has the type ClusterIP.
+                    type: boolean
                   noRootSquash:
                     description: NoRootSquash gives the clients' root all rights, instead of those of nobody.
                     type: boolean
@@ -12016,7 +12023,7 @@ spec:
                     description: Annotations are the claim's annotations, for example those by which Helm recognises the objects of a release.
                     type: object
                   bucketRules:
-                    description: BucketRules also restores a bucket's public policy and lifecycle rules, which can publish or delete objects.
+                    description: BucketRules also restores a bucket's public policy, lifecycle rules and default retention, which can publish, delete or lock objects.
                     type: boolean
                   labels:
                     additionalProperties:

@@ -2429,7 +2429,8 @@ spec:
                       rule: self == 0
                   fullRatio:
                     description: FullRatio is the used fraction of an OSD at which
-                      Ceph stops all writes. The default is 0.95.
+                      Ceph stops all writes. The default is 0.95, or less in a small
+                      cluster.
                     type: number
                     x-kubernetes-validations:
                     - message: 'spec.storage.fullRatio: want a ratio of at most 0.96,
@@ -5429,8 +5430,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               disksApproved:
-                description: DisksApproved lists the unselected blank disks that an
-                  administrator has approved, each as NODE/DISK.
+                description: |-
+                  DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK. An approval that
+                  lasts only until the match changes is NODE/match:CHECKSUM/DISK.
                 items:
                   type: string
                 type: array

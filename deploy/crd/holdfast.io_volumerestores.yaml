@@ -113,8 +113,9 @@ spec:
                       those by which Helm recognises the objects of a release.
                     type: object
                   bucketRules:
-                    description: BucketRules also restores a bucket's public policy
-                      and lifecycle rules, which can publish or delete objects.
+                    description: BucketRules also restores a bucket's public policy,
+                      lifecycle rules and default retention, which can publish, delete
+                      or lock objects.
                     type: boolean
                   labels:
                     additionalProperties:

@@ -81,6 +81,7 @@ parameters:
   csi.storage.k8s.io/node-stage-secret-namespace: {{ .Release.Namespace | quote }}
   csi.storage.k8s.io/node-expand-secret-name: holdfast-csi-cephfs-node
   csi.storage.k8s.io/node-expand-secret-namespace: {{ .Release.Namespace | quote }}
+mountOptions: [nosuid, nodev] # otherwise one pod's setuid program or device file gives the other pods its rights
 reclaimPolicy: Delete
 allowVolumeExpansion: true
 volumeBindingMode: WaitForFirstConsumer
@@ -100,6 +101,7 @@ parameters:
   csi.storage.k8s.io/controller-publish-secret-namespace: {{ .Release.Namespace | quote }}
   csi.storage.k8s.io/controller-expand-secret-name: holdfast-csi-rbd-provisioner
   csi.storage.k8s.io/controller-expand-secret-namespace: {{ .Release.Namespace | quote }}
+  # A class with encrypted: "true" names holdfast-csi-rbd-node-encrypted in both places, which has the passphrase.
   csi.storage.k8s.io/node-stage-secret-name: holdfast-csi-rbd-node
   csi.storage.k8s.io/node-stage-secret-namespace: {{ .Release.Namespace | quote }}
   csi.storage.k8s.io/node-expand-secret-name: holdfast-csi-rbd-node
@@ -309,10 +311,12 @@ spec:
         fix: '{{ "{{" }} if eq $labels.code "HF-STACK-DOWN" }}Reconnect the missing disks.
           Then run `holdfast plan activate NAME`, or restart the agent.{{ "{{" }} else if
           eq $labels.code "HF-ARRAY-DOWN" }}Reconnect the missing disks, then run
-          `holdfast plan activate STACK`.{{ "{{" }} else if eq $labels.code "HF-VOLUME-DOWN"
-          }}Stop the processes that use the mount point; the volume is then reattached
-          automatically. If it is not, run `holdfast volume mount NAME PATH`. If you
-          no longer need the mount, run `holdfast volume umount NAME`.{{ "{{" }} end }}'
+          `holdfast plan activate STACK`. If a disk has died in a power cut, that
+          command explains the risk of starting without it, and asks.{{ "{{" }} else if eq
+          $labels.code "HF-VOLUME-DOWN" }}Stop the processes that use the mount point;
+          the volume is then reattached automatically. If it is not, run `holdfast
+          volume mount NAME PATH`. If you no longer need the mount, run `holdfast
+          volume umount NAME`.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
           system cannot be used. The data is on the disks and is not modified.{{ "{{" }} else
           if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s
@@ -868,6 +872,530 @@ spec:
         min by (cluster, instance, pool) (holdfast_pool_available_bytes / (holdfast_pool_available_bytes + holdfast_pool_stored_bytes)) < 0.3
         and min by (cluster, instance, pool) (predict_linear(holdfast_pool_available_bytes[3d], 14 * 86400)) < 0
       for: 3h
+      labels:
+        severity: warning
+    - alert: HoldfastError
+      annotations:
+        fix: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}Replace a missing disk,
+          or wait for the resync or scrub. The agent then exchanges the log for a
+          bitmap within a minute, while the stack stays in use.{{ "{{" }} else if eq $labels.code
+          "HF-BACKUP-LOCAL" }}Add a target on another disk or at another site, and
+          run `holdfast volume protect NAME --to TARGET`. On Kubernetes, change spec.repository.
+          If the system disk is meant, repeat `holdfast backup target add` with --system-disk.{{ "{{" }}
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a
+          backup under another name.{{ "{{" }} else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s
+          documentation describes each check on its page "Health checks".{{ "{{" }} else if
+          eq $labels.code "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ "{{" }} else
+          if eq $labels.code "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To
+          keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.
+          On Kubernetes, approve the plan in the pool''s status, or set its `replicated.size`.{{ "{{" }}
+          else if eq $labels.code "HF-DAEMON-CRASHED" }}Read the crash report. Then
+          run `ceph crash archive-all` to clear the warning.{{ "{{" }} else if eq $labels.code
+          "HF-DAEMON-DOWN" }}The supervisor restarts a daemon that has exited. Kill
+          a hung agent, so that it is restarted too.{{ "{{" }} else if eq $labels.code "HF-DATA-REPAIRED"
+          }}Replace the disk if it has other symptoms, or if this happens again.{{ "{{" }}
+          else if eq $labels.code "HF-DATA-UNKNOWN" }}Start the Ceph manager and the
+          OSDs of the affected placement groups.{{ "{{" }} else if eq $labels.code "HF-DISK-WORN"
+          }}Keep a spare disk of at least the same size ready. If the number of reallocated
+          sectors grows, replace the disk.{{ "{{" }} else if eq $labels.code "HF-KEYS-NOT-EXPORTED"
+          }}Run `holdfast keys export FILE`, and store the file on another machine.
+          `holdfast rescue --keys FILE` reads it. On Kubernetes, run `kubectl holdfast
+          keys export FILE`, which saves the Secrets.{{ "{{" }} else if eq $labels.code "HF-KEYS-OLD"
+          }}To renew the keys of the daemons, run `holdfast down` and then `holdfast
+          up`. On a machine that has run `holdfast invite` or `holdfast join`, run
+          `holdfast upgrade` instead. To renew the key of a user, run `ceph auth rotate
+          --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`,
+          and put the new key into the Secrets that contain the old one. Renew the
+          key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. On
+          Kubernetes, raise spec.security.cephx.daemon.keyGeneration (docs/guides/operator-keys.md).{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-ROTATING" }}Start all machines, or remove
+          those that are lost. If the warning stays, repeat `holdfast keys rotate`.{{ "{{" }}
+          else if eq $labels.code "HF-KMS-UNREADABLE" }}Correct the file.{{ "{{" }} else if
+          eq $labels.code "HF-MEMORY-LOW" }}Add memory, or give Ceph more of it with
+          `holdfast up --memory SIZE`. Then run `holdfast down` and `holdfast up`
+          (docs/guides/settings.md).{{ "{{" }} else if eq $labels.code "HF-MIRROR-MISSING"
+          }}Decide which data to keep, and run the command that the status shows.{{ "{{" }}
+          else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast
+          network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.{{ "{{" }}
+          else if eq $labels.code "HF-NO-REDUNDANCY" }}If the OSDs are files, move
+          them to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk,
+          which adds a copy: `holdfast osd prepare DISK`. Without more disks, keep
+          a copy of important data elsewhere.{{ "{{" }} else if eq $labels.code "HF-NOTIFY-FAILING"
+          }}Repair the mail server or the receiver, or correct the target with `holdfast
+          notify add NAME --replace`. On Kubernetes, correct spec.notifications of
+          the CephCluster, or the target''s Secret.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW"
+          }}If only monitors are named, as can happen after a machine has joined,
+          wait a few minutes: with three or more monitors on several machines or on
+          Kubernetes, Holdfast restarts them if the cluster is otherwise healthy.
+          If the age keeps growing, restart them one at a time: delete the pod, or
+          run `holdfast down` and `holdfast up` on the machine. For other daemons,
+          reduce the load on the disk or the CPU, and the warning clears automatically.
+          If the same OSD is always slow, its disk is failing.{{ "{{" }} else if eq $labels.code
+          "HF-OSD-PENDING" }}Add the missing volume, node or disk, or lower the device
+          set''s `count`.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW" }}Run `holdfast
+          ceph -- config-key set holdfast/reserve on`. The ratios then follow the
+          cluster''s size. They are lowered within two minutes, unless an OSD would
+          then be nearly full.{{ "{{" }} else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}Store
+          them elsewhere, for example in a password manager, and run `holdfast keys
+          confirm`.{{ "{{" }} else if eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast up
+          --data-dir DIR` starts a new supervisor. It takes over the running daemons
+          and interrupts nothing. `holdfast watchdog` and its systemd unit do that
+          automatically.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause
+          shown in the status message. If this does not help, run `holdfast down`
+          and then `holdfast up`.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING" }}Install
+          the same version of Ceph on all machines, then run `holdfast upgrade` on
+          one of them. Before the first `holdfast invite`, run `holdfast down` and
+          `holdfast up` instead.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED" }}If
+          your programs share files in this way, mount the volume again under a kernel
+          that has the module ceph, or run `holdfast ceph config set client fuse_disable_pagecache
+          true`. With that option, reads are slower and a shared mmap fails. It applies
+          to files that are opened afterwards.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OPEN"
+          }}Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients
+          create files there. For the options, unmount the volume and mount it again.
+          If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-ORPHANS" }}`holdfast volume orphans --delete
+          --dry-run` prints the confirmation token for deleting the orphans. Holdfast
+          checks each orphan again before it deletes the orphan. An orphan that a
+          client has open is not deleted; stop the client first.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-OUTDATED" }}Stop the programs that use the volume, and unmount
+          and mount it. On Kubernetes, drain the node.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS"
+          }}Wait, or bring the other machine back.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}A power cut can lose
+          writes that were synced. If the array has grown, the kernel can also crash
+          at the next boot.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LOCAL" }}The backups
+          help against deleted files, but are lost together with the cluster.{{ "{{" }} else
+          if eq $labels.code "HF-BUCKET-DAMAGED" }}The bucket cannot be listed or
+          backed up. Its objects may still be readable by their names.{{ "{{" }} else if eq
+          $labels.code "HF-CEPH-OTHER" }}See Ceph''s text.{{ "{{" }} else if eq $labels.code
+          "HF-CLUSTER-DOWN" }}Volumes cannot be used here. The data stays on disk.
+          The cluster''s other machines, if any, may still be working.{{ "{{" }} else if eq
+          $labels.code "HF-COPIES-FEW" }}There is no immediate impact. The pools tolerate
+          fewer failures than the hardware would allow.{{ "{{" }} else if eq $labels.code
+          "HF-DAEMON-CRASHED" }}There is no effect at present.{{ "{{" }} else if eq $labels.code
+          "HF-DAEMON-DOWN" }}A daemon that has exited is unavailable for a few seconds.
+          While the agent hangs, disks are not monitored.{{ "{{" }} else if eq $labels.code
+          "HF-DATA-REPAIRED" }}None once HF-DATA-DAMAGED has cleared. A disk that
+          has damaged data often fails soon.{{ "{{" }} else if eq $labels.code "HF-DATA-UNKNOWN"
+          }}This is harmless for a few seconds after startup or after a pool was created.
+          If it lasts longer, the data of these placement groups is probably unavailable.{{ "{{" }}
+          else if eq $labels.code "HF-DISK-WORN" }}There is no impact yet. Such disks
+          fail more often than others.{{ "{{" }} else if eq $labels.code "HF-KEYS-NOT-EXPORTED"
+          }}The keys are in the data directory only. If the system disk dies, this
+          data cannot be decrypted, although its disks are intact.{{ "{{" }} else if eq $labels.code
+          "HF-KEYS-OLD" }}The data is not affected. A new cluster deliberately has
+          one key of the older type, that of client.hf-csi-node, so that nodes with
+          older kernels can mount volumes.{{ "{{" }} else if eq $labels.code "HF-KEYS-ROTATING"
+          }}The old keys may still work. A machine that has missed the rotation cannot
+          use the cluster until it has restarted.{{ "{{" }} else if eq $labels.code "HF-KMS-UNREADABLE"
+          }}Encrypted volumes that use it cannot be created or mounted. Mounted volumes
+          keep working.{{ "{{" }} else if eq $labels.code "HF-MEMORY-LOW" }}The data is as
+          safe as usual, but reads and small writes are slower. On a single machine,
+          an OSD that was down also needs longer to recover.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-MISSING" }}Its standby copy gets no changes.{{ "{{" }} else if eq $labels.code
+          "HF-NETWORK-UNENCRYPTED" }}Anybody on the network can read and change the
+          traffic of these daemons.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY" }}If
+          the disk with this copy fails, the data is lost.{{ "{{" }} else if eq $labels.code
+          "HF-NOTIFY-FAILING" }}The data is not affected, but the recipients are not
+          notified of new problems. The newest 40 messages stay queued, and delivery
+          is retried at least every 15 minutes. Mail to a permanently refused recipient
+          is not retried.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW" }}If OSDs or metadata
+          servers are named, volumes seem to hang.{{ "{{" }} else if eq $labels.code "HF-OSD-PENDING"
+          }}The cluster has less capacity than requested. A new pool waits if it would
+          have fewer copies without these OSDs.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW"
+          }}One fast copy can fill an OSD completely. It then aborts, and an OSD on
+          a disk may not start again.{{ "{{" }} else if eq $labels.code "HF-SECRETS-NOT-SAVED"
+          }}After a fire or a theft, the backups cannot be read without their password.{{ "{{" }}
+          else if eq $labels.code "HF-SUPERVISOR-DOWN" }}Volumes work. If a daemon
+          dies now, nothing restarts it, and `holdfast status` shows old values.{{ "{{" }}
+          else if eq $labels.code "HF-UP-INCOMPLETE" }}The remaining startup steps
+          have not run, so the CSI services may not be running.{{ "{{" }} else if eq $labels.code
+          "HF-UPGRADE-PENDING" }}None for now. A reboot would start the new version
+          in an order that Ceph may not support.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
+          }}A program on this machine may read old data from an open file that another
+          machine is changing, even under a lock. Programs that do not share open
+          files are not affected.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OPEN" }}Any
+          local account can delete or replace the files in that root. A setuid program
+          or a device file that came from an NFS client, a mirror, a backup or an
+          image gives local accounts other rights.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS"
+          }}Orphans use space. If the creation of a claim''s volume is unfinished,
+          the claim stays pending.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OUTDATED"
+          }}With ceph-fuse, a program may read old data. With RBD in user space, an
+          outage of two minutes shuts the file system down, and its unsynced writes
+          are lost.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS" }}A program that uses
+          such a file or directory waits until that machine returns, or until Ceph
+          evicts its client. That takes one to five minutes. Other files and RBD volumes
+          are not affected by this.{{ "{{" }} end }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-parity-log{{ "{{" }}
+          else if eq $labels.code "HF-BACKUP-LOCAL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-local{{ "{{" }}
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-bucket-damaged{{ "{{" }}
+          else if eq $labels.code "HF-CEPH-OTHER" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-ceph-other{{ "{{" }}
+          else if eq $labels.code "HF-CLUSTER-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-cluster-down{{ "{{" }}
+          else if eq $labels.code "HF-COPIES-FEW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-copies-few{{ "{{" }}
+          else if eq $labels.code "HF-DAEMON-CRASHED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-crashed{{ "{{" }}
+          else if eq $labels.code "HF-DAEMON-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-down{{ "{{" }}
+          else if eq $labels.code "HF-DATA-REPAIRED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-repaired{{ "{{" }}
+          else if eq $labels.code "HF-DATA-UNKNOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-unknown{{ "{{" }}
+          else if eq $labels.code "HF-DISK-WORN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-disk-worn{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-NOT-EXPORTED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-not-exported{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-OLD" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-old{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-ROTATING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-rotating{{ "{{" }}
+          else if eq $labels.code "HF-KMS-UNREADABLE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-kms-unreadable{{ "{{" }}
+          else if eq $labels.code "HF-MEMORY-LOW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-memory-low{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-MISSING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-missing{{ "{{" }}
+          else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-network-unencrypted{{ "{{" }}
+          else if eq $labels.code "HF-NO-REDUNDANCY" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-no-redundancy{{ "{{" }}
+          else if eq $labels.code "HF-NOTIFY-FAILING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-notify-failing{{ "{{" }}
+          else if eq $labels.code "HF-OPS-SLOW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-ops-slow{{ "{{" }}
+          else if eq $labels.code "HF-OSD-PENDING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-osd-pending{{ "{{" }}
+          else if eq $labels.code "HF-RESERVE-LOW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-reserve-low{{ "{{" }}
+          else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-secrets-not-saved{{ "{{" }}
+          else if eq $labels.code "HF-SUPERVISOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-supervisor-down{{ "{{" }}
+          else if eq $labels.code "HF-UP-INCOMPLETE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-up-incomplete{{ "{{" }}
+          else if eq $labels.code "HF-UPGRADE-PENDING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-upgrade-pending{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-CACHED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-cached{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OPEN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-open{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-ORPHANS" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-orphans{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OUTDATED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-outdated{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-WAITS" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-waits{{ "{{" }}
+          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}A RAID5 that an earlier
+          version created still has a partial parity log (PPL).{{ "{{" }} else if eq $labels.code
+          "HF-BACKUP-LOCAL" }}A backup target is stored in this cluster: on one of
+          its volumes, or in its own S3 gateway. Or its directory is below /mnt or
+          /media, but on the system disk. This is a reminder, not a fault.{{ "{{" }} else
+          if eq $labels.code "HF-BUCKET-DAMAGED" }}The index of a bucket cannot be
+          read, for example because one of its shards is lost.{{ "{{" }} else if eq $labels.code
+          "HF-CEPH-OTHER" }}Ceph reports a health check for which Holdfast has no
+          code of its own. The status message contains the name and text of Ceph''s
+          check.{{ "{{" }} else if eq $labels.code "HF-CLUSTER-DOWN" }}No daemon of the cluster
+          in this directory is running on this machine.{{ "{{" }} else if eq $labels.code
+          "HF-COPIES-FEW" }}Disks or hosts were added after the pools'' replica count
+          was set. The pools could now keep more copies, or spread them over more
+          hosts.{{ "{{" }} else if eq $labels.code "HF-DAEMON-CRASHED" }}A Ceph daemon crashed
+          within the last two weeks and left a report.{{ "{{" }} else if eq $labels.code "HF-DAEMON-DOWN"
+          }}A daemon has exited and is about to be restarted, or the agent is running
+          but does not respond.{{ "{{" }} else if eq $labels.code "HF-DATA-REPAIRED" }}A scrub
+          found copies with read or checksum errors on a disk, and Holdfast has started
+          to replace them with good copies.{{ "{{" }} else if eq $labels.code "HF-DATA-UNKNOWN"
+          }}There is no current report on some placement groups, so Holdfast cannot
+          determine whether their data is safe.{{ "{{" }} else if eq $labels.code "HF-DISK-WORN"
+          }}A disk works but shows signs of wear: it has reallocated bad sectors,
+          is near the end of its rated life, or once had a bad SMART value.{{ "{{" }} else
+          if eq $labels.code "HF-KEYS-NOT-EXPORTED" }}The cluster has encrypted volumes,
+          encrypted OSDs or backup targets whose keys are not in the last `holdfast
+          keys export`. On machines, it is a warning if encrypted data is affected,
+          and otherwise a reminder.{{ "{{" }} else if eq $labels.code "HF-KEYS-OLD" }}The
+          cluster uses or allows keys of the older type (aes). A client with such
+          a key can forge caps (CVE-2025-30156), so Ceph 19.2.6 and 20.2.4 warn of
+          these keys. Kernels before Linux 7.0 support no other type.{{ "{{" }} else if eq
+          $labels.code "HF-KEYS-ROTATING" }}`holdfast keys rotate` has started and
+          has not finished.{{ "{{" }} else if eq $labels.code "HF-KMS-UNREADABLE" }}The configuration
+          of the key management service (KMS), `kms.json`, cannot be read.{{ "{{" }} else
+          if eq $labels.code "HF-MEMORY-LOW" }}The machine''s memory, or the limit
+          of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs
+          therefore start with small fixed caches, so that the machine does not run
+          out of memory. They keep them until they restart.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-MISSING" }}A volume that was mirrored has no mirror, for example
+          after it was restored from a backup.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          }}The cluster listens on the network without encryption, which is a note.
+          As a warning: `holdfast network encrypt` has started, but some daemons have
+          not restarted in Ceph''s secure mode yet.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY"
+          }}Some or all data has one copy, or all its copies are on one physical disk.{{ "{{" }}
+          else if eq $labels.code "HF-NOTIFY-FAILING" }}Messages or heartbeats cannot
+          be delivered to a notification target, its mail server refuses a recipient,
+          or its settings are unusable.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW" }}Some
+          requests to Ceph''s daemons take longer than 30 s.{{ "{{" }} else if eq $labels.code
+          "HF-OSD-PENDING" }}A CephCluster has no OSDs, or its spec requests OSDs
+          that have never started.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW" }}The
+          cluster holds less than 40 GiB, and stops writes only at 95 %. Ceph needs
+          some seconds to notice that an OSD is full, and the last 5 % can take less.{{ "{{" }}
+          else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}You have not confirmed
+          that the last key export, or the password of a backup target, is stored
+          outside of this building. This is a reminder, not a fault.{{ "{{" }} else if eq
+          $labels.code "HF-SUPERVISOR-DOWN" }}Ceph''s daemons are running, but the
+          supervisor that restarts them is not.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE"
+          }}The supervisor runs, but one step of starting the cluster fails. The supervisor
+          repeats the step every 15 s.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING"
+          }}The machines have different versions of Ceph installed, or some daemons
+          still run an earlier version.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
+          }}This machine has mounted a CephFS volume with ceph-fuse, and another machine
+          has mounted it too, or Holdfast could not check that.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-OPEN" }}A mounted volume has an unsafe default of an older version:
+          every account can write to its root, or it is mounted without nosuid and
+          nodev.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS" }}The last search for
+          orphans found images, subvolumes, snapshots or volume records that no volume
+          needs, or whose creation or deletion was never finished.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-OUTDATED" }}A volume was mounted by an earlier version. The process
+          that serves the mount still has that version''s unsafe settings.{{ "{{" }} else
+          if eq $labels.code "HF-VOLUME-WAITS" }}This machine has mounted a CephFS
+          volume, and another machine does not respond, or the metadata server reports
+          waiting requests. CephFS lets a machine cache the files that it uses, and
+          others must wait until it gives them back.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity="HEALTH_ERR"})
+        > 0
+      for: 5m
+      labels:
+        severity: critical
+    - alert: HoldfastWarning
+      annotations:
+        fix: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}Replace a missing disk,
+          or wait for the resync or scrub. The agent then exchanges the log for a
+          bitmap within a minute, while the stack stays in use.{{ "{{" }} else if eq $labels.code
+          "HF-BACKUP-LOCAL" }}Add a target on another disk or at another site, and
+          run `holdfast volume protect NAME --to TARGET`. On Kubernetes, change spec.repository.
+          If the system disk is meant, repeat `holdfast backup target add` with --system-disk.{{ "{{" }}
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a
+          backup under another name.{{ "{{" }} else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s
+          documentation describes each check on its page "Health checks".{{ "{{" }} else if
+          eq $labels.code "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ "{{" }} else
+          if eq $labels.code "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To
+          keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.
+          On Kubernetes, approve the plan in the pool''s status, or set its `replicated.size`.{{ "{{" }}
+          else if eq $labels.code "HF-DAEMON-CRASHED" }}Read the crash report. Then
+          run `ceph crash archive-all` to clear the warning.{{ "{{" }} else if eq $labels.code
+          "HF-DAEMON-DOWN" }}The supervisor restarts a daemon that has exited. Kill
+          a hung agent, so that it is restarted too.{{ "{{" }} else if eq $labels.code "HF-DATA-REPAIRED"
+          }}Replace the disk if it has other symptoms, or if this happens again.{{ "{{" }}
+          else if eq $labels.code "HF-DATA-UNKNOWN" }}Start the Ceph manager and the
+          OSDs of the affected placement groups.{{ "{{" }} else if eq $labels.code "HF-DISK-WORN"
+          }}Keep a spare disk of at least the same size ready. If the number of reallocated
+          sectors grows, replace the disk.{{ "{{" }} else if eq $labels.code "HF-KEYS-NOT-EXPORTED"
+          }}Run `holdfast keys export FILE`, and store the file on another machine.
+          `holdfast rescue --keys FILE` reads it. On Kubernetes, run `kubectl holdfast
+          keys export FILE`, which saves the Secrets.{{ "{{" }} else if eq $labels.code "HF-KEYS-OLD"
+          }}To renew the keys of the daemons, run `holdfast down` and then `holdfast
+          up`. On a machine that has run `holdfast invite` or `holdfast join`, run
+          `holdfast upgrade` instead. To renew the key of a user, run `ceph auth rotate
+          --key-type aes256k client.NAME`, then `holdfast down` and `holdfast up`,
+          and put the new key into the Secrets that contain the old one. Renew the
+          key of client.hf-csi-node only when all nodes run Linux 7.0 or newer. On
+          Kubernetes, raise spec.security.cephx.daemon.keyGeneration (docs/guides/operator-keys.md).{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-ROTATING" }}Start all machines, or remove
+          those that are lost. If the warning stays, repeat `holdfast keys rotate`.{{ "{{" }}
+          else if eq $labels.code "HF-KMS-UNREADABLE" }}Correct the file.{{ "{{" }} else if
+          eq $labels.code "HF-MEMORY-LOW" }}Add memory, or give Ceph more of it with
+          `holdfast up --memory SIZE`. Then run `holdfast down` and `holdfast up`
+          (docs/guides/settings.md).{{ "{{" }} else if eq $labels.code "HF-MIRROR-MISSING"
+          }}Decide which data to keep, and run the command that the status shows.{{ "{{" }}
+          else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast
+          network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.{{ "{{" }}
+          else if eq $labels.code "HF-NO-REDUNDANCY" }}If the OSDs are files, move
+          them to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk,
+          which adds a copy: `holdfast osd prepare DISK`. Without more disks, keep
+          a copy of important data elsewhere.{{ "{{" }} else if eq $labels.code "HF-NOTIFY-FAILING"
+          }}Repair the mail server or the receiver, or correct the target with `holdfast
+          notify add NAME --replace`. On Kubernetes, correct spec.notifications of
+          the CephCluster, or the target''s Secret.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW"
+          }}If only monitors are named, as can happen after a machine has joined,
+          wait a few minutes: with three or more monitors on several machines or on
+          Kubernetes, Holdfast restarts them if the cluster is otherwise healthy.
+          If the age keeps growing, restart them one at a time: delete the pod, or
+          run `holdfast down` and `holdfast up` on the machine. For other daemons,
+          reduce the load on the disk or the CPU, and the warning clears automatically.
+          If the same OSD is always slow, its disk is failing.{{ "{{" }} else if eq $labels.code
+          "HF-OSD-PENDING" }}Add the missing volume, node or disk, or lower the device
+          set''s `count`.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW" }}Run `holdfast
+          ceph -- config-key set holdfast/reserve on`. The ratios then follow the
+          cluster''s size. They are lowered within two minutes, unless an OSD would
+          then be nearly full.{{ "{{" }} else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}Store
+          them elsewhere, for example in a password manager, and run `holdfast keys
+          confirm`.{{ "{{" }} else if eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast up
+          --data-dir DIR` starts a new supervisor. It takes over the running daemons
+          and interrupts nothing. `holdfast watchdog` and its systemd unit do that
+          automatically.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause
+          shown in the status message. If this does not help, run `holdfast down`
+          and then `holdfast up`.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING" }}Install
+          the same version of Ceph on all machines, then run `holdfast upgrade` on
+          one of them. Before the first `holdfast invite`, run `holdfast down` and
+          `holdfast up` instead.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED" }}If
+          your programs share files in this way, mount the volume again under a kernel
+          that has the module ceph, or run `holdfast ceph config set client fuse_disable_pagecache
+          true`. With that option, reads are slower and a shared mmap fails. It applies
+          to files that are opened afterwards.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OPEN"
+          }}Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients
+          create files there. For the options, unmount the volume and mount it again.
+          If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-ORPHANS" }}`holdfast volume orphans --delete
+          --dry-run` prints the confirmation token for deleting the orphans. Holdfast
+          checks each orphan again before it deletes the orphan. An orphan that a
+          client has open is not deleted; stop the client first.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-OUTDATED" }}Stop the programs that use the volume, and unmount
+          and mount it. On Kubernetes, drain the node.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS"
+          }}Wait, or bring the other machine back.{{ "{{" }} end }}'
+        impact: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}A power cut can lose
+          writes that were synced. If the array has grown, the kernel can also crash
+          at the next boot.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LOCAL" }}The backups
+          help against deleted files, but are lost together with the cluster.{{ "{{" }} else
+          if eq $labels.code "HF-BUCKET-DAMAGED" }}The bucket cannot be listed or
+          backed up. Its objects may still be readable by their names.{{ "{{" }} else if eq
+          $labels.code "HF-CEPH-OTHER" }}See Ceph''s text.{{ "{{" }} else if eq $labels.code
+          "HF-CLUSTER-DOWN" }}Volumes cannot be used here. The data stays on disk.
+          The cluster''s other machines, if any, may still be working.{{ "{{" }} else if eq
+          $labels.code "HF-COPIES-FEW" }}There is no immediate impact. The pools tolerate
+          fewer failures than the hardware would allow.{{ "{{" }} else if eq $labels.code
+          "HF-DAEMON-CRASHED" }}There is no effect at present.{{ "{{" }} else if eq $labels.code
+          "HF-DAEMON-DOWN" }}A daemon that has exited is unavailable for a few seconds.
+          While the agent hangs, disks are not monitored.{{ "{{" }} else if eq $labels.code
+          "HF-DATA-REPAIRED" }}None once HF-DATA-DAMAGED has cleared. A disk that
+          has damaged data often fails soon.{{ "{{" }} else if eq $labels.code "HF-DATA-UNKNOWN"
+          }}This is harmless for a few seconds after startup or after a pool was created.
+          If it lasts longer, the data of these placement groups is probably unavailable.{{ "{{" }}
+          else if eq $labels.code "HF-DISK-WORN" }}There is no impact yet. Such disks
+          fail more often than others.{{ "{{" }} else if eq $labels.code "HF-KEYS-NOT-EXPORTED"
+          }}The keys are in the data directory only. If the system disk dies, this
+          data cannot be decrypted, although its disks are intact.{{ "{{" }} else if eq $labels.code
+          "HF-KEYS-OLD" }}The data is not affected. A new cluster deliberately has
+          one key of the older type, that of client.hf-csi-node, so that nodes with
+          older kernels can mount volumes.{{ "{{" }} else if eq $labels.code "HF-KEYS-ROTATING"
+          }}The old keys may still work. A machine that has missed the rotation cannot
+          use the cluster until it has restarted.{{ "{{" }} else if eq $labels.code "HF-KMS-UNREADABLE"
+          }}Encrypted volumes that use it cannot be created or mounted. Mounted volumes
+          keep working.{{ "{{" }} else if eq $labels.code "HF-MEMORY-LOW" }}The data is as
+          safe as usual, but reads and small writes are slower. On a single machine,
+          an OSD that was down also needs longer to recover.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-MISSING" }}Its standby copy gets no changes.{{ "{{" }} else if eq $labels.code
+          "HF-NETWORK-UNENCRYPTED" }}Anybody on the network can read and change the
+          traffic of these daemons.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY" }}If
+          the disk with this copy fails, the data is lost.{{ "{{" }} else if eq $labels.code
+          "HF-NOTIFY-FAILING" }}The data is not affected, but the recipients are not
+          notified of new problems. The newest 40 messages stay queued, and delivery
+          is retried at least every 15 minutes. Mail to a permanently refused recipient
+          is not retried.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW" }}If OSDs or metadata
+          servers are named, volumes seem to hang.{{ "{{" }} else if eq $labels.code "HF-OSD-PENDING"
+          }}The cluster has less capacity than requested. A new pool waits if it would
+          have fewer copies without these OSDs.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW"
+          }}One fast copy can fill an OSD completely. It then aborts, and an OSD on
+          a disk may not start again.{{ "{{" }} else if eq $labels.code "HF-SECRETS-NOT-SAVED"
+          }}After a fire or a theft, the backups cannot be read without their password.{{ "{{" }}
+          else if eq $labels.code "HF-SUPERVISOR-DOWN" }}Volumes work. If a daemon
+          dies now, nothing restarts it, and `holdfast status` shows old values.{{ "{{" }}
+          else if eq $labels.code "HF-UP-INCOMPLETE" }}The remaining startup steps
+          have not run, so the CSI services may not be running.{{ "{{" }} else if eq $labels.code
+          "HF-UPGRADE-PENDING" }}None for now. A reboot would start the new version
+          in an order that Ceph may not support.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
+          }}A program on this machine may read old data from an open file that another
+          machine is changing, even under a lock. Programs that do not share open
+          files are not affected.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OPEN" }}Any
+          local account can delete or replace the files in that root. A setuid program
+          or a device file that came from an NFS client, a mirror, a backup or an
+          image gives local accounts other rights.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS"
+          }}Orphans use space. If the creation of a claim''s volume is unfinished,
+          the claim stays pending.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OUTDATED"
+          }}With ceph-fuse, a program may read old data. With RBD in user space, an
+          outage of two minutes shuts the file system down, and its unsynced writes
+          are lost.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS" }}A program that uses
+          such a file or directory waits until that machine returns, or until Ceph
+          evicts its client. That takes one to five minutes. Other files and RBD volumes
+          are not affected by this.{{ "{{" }} end }}'
+        runbook_url: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-parity-log{{ "{{" }}
+          else if eq $labels.code "HF-BACKUP-LOCAL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-local{{ "{{" }}
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-bucket-damaged{{ "{{" }}
+          else if eq $labels.code "HF-CEPH-OTHER" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-ceph-other{{ "{{" }}
+          else if eq $labels.code "HF-CLUSTER-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-cluster-down{{ "{{" }}
+          else if eq $labels.code "HF-COPIES-FEW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-copies-few{{ "{{" }}
+          else if eq $labels.code "HF-DAEMON-CRASHED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-crashed{{ "{{" }}
+          else if eq $labels.code "HF-DAEMON-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-daemon-down{{ "{{" }}
+          else if eq $labels.code "HF-DATA-REPAIRED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-repaired{{ "{{" }}
+          else if eq $labels.code "HF-DATA-UNKNOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-data-unknown{{ "{{" }}
+          else if eq $labels.code "HF-DISK-WORN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-disk-worn{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-NOT-EXPORTED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-not-exported{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-OLD" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-old{{ "{{" }}
+          else if eq $labels.code "HF-KEYS-ROTATING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-keys-rotating{{ "{{" }}
+          else if eq $labels.code "HF-KMS-UNREADABLE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-kms-unreadable{{ "{{" }}
+          else if eq $labels.code "HF-MEMORY-LOW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-memory-low{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-MISSING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-missing{{ "{{" }}
+          else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-network-unencrypted{{ "{{" }}
+          else if eq $labels.code "HF-NO-REDUNDANCY" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-no-redundancy{{ "{{" }}
+          else if eq $labels.code "HF-NOTIFY-FAILING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-notify-failing{{ "{{" }}
+          else if eq $labels.code "HF-OPS-SLOW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-ops-slow{{ "{{" }}
+          else if eq $labels.code "HF-OSD-PENDING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-osd-pending{{ "{{" }}
+          else if eq $labels.code "HF-RESERVE-LOW" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-reserve-low{{ "{{" }}
+          else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-secrets-not-saved{{ "{{" }}
+          else if eq $labels.code "HF-SUPERVISOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-supervisor-down{{ "{{" }}
+          else if eq $labels.code "HF-UP-INCOMPLETE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-up-incomplete{{ "{{" }}
+          else if eq $labels.code "HF-UPGRADE-PENDING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-upgrade-pending{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-CACHED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-cached{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OPEN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-open{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-ORPHANS" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-orphans{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OUTDATED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-outdated{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-WAITS" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-waits{{ "{{" }}
+          end }}'
+        summary: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}A RAID5 that an earlier
+          version created still has a partial parity log (PPL).{{ "{{" }} else if eq $labels.code
+          "HF-BACKUP-LOCAL" }}A backup target is stored in this cluster: on one of
+          its volumes, or in its own S3 gateway. Or its directory is below /mnt or
+          /media, but on the system disk. This is a reminder, not a fault.{{ "{{" }} else
+          if eq $labels.code "HF-BUCKET-DAMAGED" }}The index of a bucket cannot be
+          read, for example because one of its shards is lost.{{ "{{" }} else if eq $labels.code
+          "HF-CEPH-OTHER" }}Ceph reports a health check for which Holdfast has no
+          code of its own. The status message contains the name and text of Ceph''s
+          check.{{ "{{" }} else if eq $labels.code "HF-CLUSTER-DOWN" }}No daemon of the cluster
+          in this directory is running on this machine.{{ "{{" }} else if eq $labels.code
+          "HF-COPIES-FEW" }}Disks or hosts were added after the pools'' replica count
+          was set. The pools could now keep more copies, or spread them over more
+          hosts.{{ "{{" }} else if eq $labels.code "HF-DAEMON-CRASHED" }}A Ceph daemon crashed
+          within the last two weeks and left a report.{{ "{{" }} else if eq $labels.code "HF-DAEMON-DOWN"
+          }}A daemon has exited and is about to be restarted, or the agent is running
+          but does not respond.{{ "{{" }} else if eq $labels.code "HF-DATA-REPAIRED" }}A scrub
+          found copies with read or checksum errors on a disk, and Holdfast has started
+          to replace them with good copies.{{ "{{" }} else if eq $labels.code "HF-DATA-UNKNOWN"
+          }}There is no current report on some placement groups, so Holdfast cannot
+          determine whether their data is safe.{{ "{{" }} else if eq $labels.code "HF-DISK-WORN"
+          }}A disk works but shows signs of wear: it has reallocated bad sectors,
+          is near the end of its rated life, or once had a bad SMART value.{{ "{{" }} else
+          if eq $labels.code "HF-KEYS-NOT-EXPORTED" }}The cluster has encrypted volumes,
+          encrypted OSDs or backup targets whose keys are not in the last `holdfast
+          keys export`. On machines, it is a warning if encrypted data is affected,
+          and otherwise a reminder.{{ "{{" }} else if eq $labels.code "HF-KEYS-OLD" }}The
+          cluster uses or allows keys of the older type (aes). A client with such
+          a key can forge caps (CVE-2025-30156), so Ceph 19.2.6 and 20.2.4 warn of
+          these keys. Kernels before Linux 7.0 support no other type.{{ "{{" }} else if eq
+          $labels.code "HF-KEYS-ROTATING" }}`holdfast keys rotate` has started and
+          has not finished.{{ "{{" }} else if eq $labels.code "HF-KMS-UNREADABLE" }}The configuration
+          of the key management service (KMS), `kms.json`, cannot be read.{{ "{{" }} else
+          if eq $labels.code "HF-MEMORY-LOW" }}The machine''s memory, or the limit
+          of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs
+          therefore start with small fixed caches, so that the machine does not run
+          out of memory. They keep them until they restart.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-MISSING" }}A volume that was mirrored has no mirror, for example
+          after it was restored from a backup.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          }}The cluster listens on the network without encryption, which is a note.
+          As a warning: `holdfast network encrypt` has started, but some daemons have
+          not restarted in Ceph''s secure mode yet.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY"
+          }}Some or all data has one copy, or all its copies are on one physical disk.{{ "{{" }}
+          else if eq $labels.code "HF-NOTIFY-FAILING" }}Messages or heartbeats cannot
+          be delivered to a notification target, its mail server refuses a recipient,
+          or its settings are unusable.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW" }}Some
+          requests to Ceph''s daemons take longer than 30 s.{{ "{{" }} else if eq $labels.code
+          "HF-OSD-PENDING" }}A CephCluster has no OSDs, or its spec requests OSDs
+          that have never started.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW" }}The
+          cluster holds less than 40 GiB, and stops writes only at 95 %. Ceph needs
+          some seconds to notice that an OSD is full, and the last 5 % can take less.{{ "{{" }}
+          else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}You have not confirmed
+          that the last key export, or the password of a backup target, is stored
+          outside of this building. This is a reminder, not a fault.{{ "{{" }} else if eq
+          $labels.code "HF-SUPERVISOR-DOWN" }}Ceph''s daemons are running, but the
+          supervisor that restarts them is not.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE"
+          }}The supervisor runs, but one step of starting the cluster fails. The supervisor
+          repeats the step every 15 s.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING"
+          }}The machines have different versions of Ceph installed, or some daemons
+          still run an earlier version.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
+          }}This machine has mounted a CephFS volume with ceph-fuse, and another machine
+          has mounted it too, or Holdfast could not check that.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-OPEN" }}A mounted volume has an unsafe default of an older version:
+          every account can write to its root, or it is mounted without nosuid and
+          nodev.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS" }}The last search for
+          orphans found images, subvolumes, snapshots or volume records that no volume
+          needs, or whose creation or deletion was never finished.{{ "{{" }} else if eq $labels.code
+          "HF-VOLUME-OUTDATED" }}A volume was mounted by an earlier version. The process
+          that serves the mount still has that version''s unsafe settings.{{ "{{" }} else
+          if eq $labels.code "HF-VOLUME-WAITS" }}This machine has mounted a CephFS
+          volume, and another machine does not respond, or the metadata server reports
+          waiting requests. CephFS lets a machine cache the files that it uses, and
+          others must wait until it gives them back.{{ "{{" }} end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity!~"info|HEALTH_ERR"})
+        > 0
+      for: 15m
       labels:
         severity: warning
 {{- end }}

@@ -139,7 +139,7 @@ metadata:
 rules:
 - apiGroups: [""]
   resources: [secrets]
-  resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node]
+  resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node, holdfast-csi-rbd-node-encrypted]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3018,7 +3018,7 @@ spec:
                     - message: 'spec.storage.flappingRestartIntervalHours: an OSD that exits is restarted without this delay: leave it out'
                       rule: self == 0
                   fullRatio:
-                    description: FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95.
+                    description: FullRatio is the used fraction of an OSD at which Ceph stops all writes. The default is 0.95, or less in a small cluster.
                     type: number
                     x-kubernetes-validations:
                     - message: 'spec.storage.fullRatio: want a ratio of at most 0.96, because an OSD drops all writes at 0.97, even those that free space'
@@ -5783,7 +5783,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               disksApproved:
-                description: DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK.
+                description: |-
+                  DisksApproved lists the unselected blank disks that an administrator has approved, each as NODE/DISK. An approval that
+                  lasts only until the match changes is NODE/match:CHECKSUM/DISK.
                 items:
                   type: string
                 type: array
@@ -10742,6 +10744,11 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  allowPods:
+                    description: |-
+                      AllowPods confirms that the pods of all tenants may mount the share. Without it, a network that has the addresses of pods is refused,
+                      unless the Service has the type ClusterIP.
+                    type: boolean
                   noRootSquash:
                     description: NoRootSquash gives the clients' root all rights, instead of those of nobody.
                     type: boolean
@@ -12016,7 +12023,7 @@ spec:
                     description: Annotations are the claim's annotations, for example those by which Helm recognises the objects of a release.
                     type: object
                   bucketRules:
-                    description: BucketRules also restores a bucket's public policy and lifecycle rules, which can publish or delete objects.
+                    description: BucketRules also restores a bucket's public policy, lifecycle rules and default retention, which can publish, delete or lock objects.
                     type: boolean
                   labels:
                     additionalProperties:
@@ -12605,7 +12612,7 @@ rules:
     resources: [nodes, persistentvolumes] # to place monitors, and to find the volumes that deleting a cluster would destroy
     verbs: [get, list, watch]
   - apiGroups: [""]
-    resources: [nodes] # to set one taint on dead nodes; the policy holdfast-taints denies other changes
+    resources: [nodes] # to taint dead nodes, and to annotate those with data for autoscalers; the policy holdfast-taints denies other changes
     verbs: [patch]
   - apiGroups: [""]
     resources: [pods] # to check that a node has room before it adds resource requests to a running daemon
@@ -12914,14 +12921,21 @@ spec:
   variables:
     - {name: was, expression: "oldObject.spec.?taints.orValue([]).filter(t, t.key != 'node.kubernetes.io/out-of-service')"}
     - {name: is, expression: "object.spec.?taints.orValue([]).filter(t, t.key != 'node.kubernetes.io/out-of-service')"}
+    - {name: before, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "object.metadata.?annotations.orValue({})"}
+    - name: pins
+      expression: >-
+        ['holdfast.io/pinned-by', 'holdfast.io/pinned-with', 'karpenter.sh/do-not-disrupt', 'karpenter.sh/do-not-repair',
+        'cluster-autoscaler.kubernetes.io/scale-down-disabled']
   validations:
     - expression: >-
         variables.is == variables.was && object.spec.?unschedulable.orValue(false) == oldObject.spec.?unschedulable.orValue(false) &&
         object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
-        object.metadata.?annotations.orValue({}) == oldObject.metadata.?annotations.orValue({}) &&
+        variables.before.all(key, key in variables.pins || key in variables.after) &&
+        variables.after.all(key, key in variables.pins || key in variables.before && variables.before[key] == variables.after[key]) &&
         object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([]) &&
         object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
-      message: Holdfast's operator may change the taint node.kubernetes.io/out-of-service of a node, and nothing else
+      message: Holdfast's operator may change only a node's taint node.kubernetes.io/out-of-service and its annotations for autoscalers
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -12936,7 +12950,7 @@ spec:
   matchConstraints:
     objectSelector: {matchExpressions: [{key: holdfast.io/cluster, operator: Exists}]}
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node], operations: [UPDATE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [secrets], resourceNames: [holdfast-csi-rbd-provisioner, holdfast-csi-rbd-node, holdfast-csi-rbd-node-encrypted], operations: [UPDATE]}
   matchConditions:
     - {name: user, expression: "!request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
     - {name: managed, expression: "'holdfast.io/cluster' in object.metadata.?labels.orValue({})"}
