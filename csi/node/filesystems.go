@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/disk/filesystem"
 )
 
 // filesystems runs the tools of ext4 and xfs.
@@ -266,8 +267,8 @@ func (f *filesystems) growUnmounted(ctx context.Context, device string) error {
 	if err := f.runToCompletion(ctx, "e2fsck", "-f", "-p", device); err != nil && command.ExitCode(err) > 3 || command.ExitCode(err) < 0 {
 		return fmt.Errorf("check %s before growing: %w", device, err)
 	}
-	if err := f.runToCompletion(ctx, "resize2fs", device); err != nil {
-		return fmt.Errorf("grow ext4 on %s: %w", device, err)
+	if err := (filesystem.Tool{Run: f.run}).GrowUnmounted(context.WithoutCancel(ctx), device); err != nil {
+		return fmt.Errorf("ext4 on %s: %w; take a snapshot of the image, then run `e2fsck -f` on it manually", device, err)
 	}
 	return nil
 }

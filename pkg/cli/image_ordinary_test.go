@@ -24,6 +24,8 @@ disk gap.img 'label: dos\n2048,16384,83\n22528,8192,82\n'; ext4 gap.img
 disk windows.img 'label: gpt\n,2048,U\n,16384,EBD0A0A2-B9E5-4433-87C0-68B6B72699C7\n,4096,DE94BBA4-06D1-4D40-A16A-BFD50179D6AC\n'
 disk unknown.img 'label: gpt\n2048,8192\n'; poke unknown.img $((1 << 20)) 'not known'
 disk router.img 'label: dos\n512,2048,83\n4096,50000,83\n'; truncate -s 3000001 router.img
+head -c 1M gap.img > start.img
+mkfs.ext4 -q -O orphan_file orphan.img 100M; head -c 12M orphan.img > whole.img
 truncate -s 1M backup; poke backup 0 'VMA\0\0\0\0\1'
 
 yes text | head -c 1M > data.raw
@@ -56,9 +58,15 @@ func TestOrdinaryImagesAreNotMisread(t *testing.T) {
 		{"image convert windows.img windows.raw --size 64MiB --grow-partition last", false, "recovery partition; " +
 			"you probably meant partition 2"},
 		{"image convert unknown.img unknown.raw" + grow, false, "not grown: partition 1 contains no file system that Holdfast recognizes"},
-		{"image convert router.img router.qcow2", false, "padded with 319 bytes of zeros"},
-		{"image convert router.img router.vdi", false, "a partition extends past the end of the disk"},
-		{"image check router.img", false, "a partition extends past the end of the disk"},
+		{"image convert router.img router.qcow2 --as-is", false, "padded with 319 bytes of zeros"},
+		{"image convert router.img router.vdi", true, "a partition extends past the end of the disk"},
+		{"image convert router.img router.vdi --size 16MiB", true, "a partition extends past the end of the disk"},
+		{"image convert router.img router.vdi --size 32MiB", false, "created"},
+		{"image import router.img rbd:rbd/vm", true, "a partition extends past the end of the disk"},
+		{"image check start.img", true, "a partition extends past the end of the disk"},
+		{"image convert whole.img whole.vdi", true, "the ext4 file system extends past the end of the disk"},
+		{"image convert orphan.img orphan.raw --size 40GiB --grow-fs", false, "ext4 fills the disk"},
+		{"image check router.img", true, "a partition extends past the end of the disk"},
 		{"image convert gap.img gap.vdi", false, "created"},
 		{"image grow gap.vdi --size 64TiB --grow-partition 2 --dry-run", true, "blocks are supported"},
 		{"image convert gap.img gap.vmdk --size 3TiB --dry-run", false, "at most 2 TiB of data"},

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/disk/partition/edit"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
-	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/diskgrow"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/inspect"
 )
@@ -126,22 +125,6 @@ func reportImage(i *vdisk.Image) (imageReport, error) {
 	return r, err
 }
 
-// AddAsIsFlag adds the flag that RequireCurrent reads.
-func AddAsIsFlag(cmd *cobra.Command) {
-	cmd.Flags().Bool("as-is", false, "use a virtual disk although it has newer snapshots, is marked as corrupt, or is being written")
-}
-
-// RequireCurrent checks the source of a copy, unless the user has passed --as-is.
-func RequireCurrent(cmd *cobra.Command, i *vdisk.Image) error {
-	if asIs, _ := cmd.Flags().GetBool("as-is"); asIs {
-		return nil
-	}
-	if err := i.CheckCurrent(); err != nil {
-		return fmt.Errorf("%w. To use this file anyway, add --as-is", err)
-	}
-	return nil
-}
-
 // ImageNotes returns warnings that explain why the image's content may differ from what the user expects.
 func ImageNotes(i *vdisk.Image) (snapshots, notes []string) {
 	snapshots, err := i.Snapshots()
@@ -153,8 +136,8 @@ func ImageNotes(i *vdisk.Image) (snapshots, notes []string) {
 		notes = append(notes, fmt.Sprintf("cannot check whether %s has newer snapshots: %v", i.Path, err))
 	}
 	notes = append(notes, i.Warnings()...)
-	if text := partitionPastTheEnd(i); text != "" {
-		notes = append(notes, i.Path+": "+text)
+	if err := inspect.CheckComplete(i, 0); err != nil {
+		notes = append(notes, i.Path+": "+err.Error())
 	}
 	if size := sectorSizeOf(i); size > 512 {
 		notes = append(notes, fmt.Sprintf("%s has sectors of %d bytes, which no converted file records. Attach it with that logical sector "+
@@ -182,18 +165,6 @@ func printNotConverted(out io.Writer, r imageReport) {
 	for _, what := range r.NotConverted {
 		fmt.Fprintf(out, "note: a conversion leaves out %s\n", what)
 	}
-}
-
-// partitionPastTheEnd returns a warning if the partition table describes a larger disk, and otherwise "".
-func partitionPastTheEnd(disk content.Disk) string {
-	if _, err := edit.Read(disk, disk.Size()); !errors.Is(err, edit.ErrPastTheEnd) {
-		return ""
-	}
-	// The boot sector of a file system can look like such a table, which Look detects.
-	if _, err := inspect.Look(disk); errors.Is(err, edit.ErrPastTheEnd) {
-		return "a partition extends past the end of the disk: the copy or download may be incomplete"
-	}
-	return ""
 }
 
 // PrintNotes prints remarks about an image.
@@ -228,7 +199,7 @@ func (r imageReport) print(out io.Writer) {
 }
 
 func imageInfo() *cobra.Command {
-	var o imageOptions
+	o := imageOptions{SkipChecksums: true}
 	cmd := &cobra.Command{
 		Use: "info FILE", Short: "Show the format, size and partitions of a virtual disk",
 		Example: "  holdfast image info disk.vmdk",
@@ -258,7 +229,7 @@ type imageSpan struct {
 }
 
 func imageMap() *cobra.Command {
-	var o imageOptions
+	o := imageOptions{SkipChecksums: true}
 	cmd := &cobra.Command{
 		Use: "map FILE", Short: "List which parts of a virtual disk contain data, contain zeros or are unallocated",
 		Example: "  holdfast image map disk.vmdk",
@@ -290,7 +261,8 @@ func imageCheck() *cobra.Command {
 		Use: "check FILE", Short: "Check the structure of a virtual disk's file for damage",
 		Example: "  holdfast image check disk.vmdk",
 		Args:    cobra.ExactArgs(1),
-		Long: "The command reads all tables and decompresses all compressed data. If it finds damage that can cause data loss, the exit status " +
+		Long: "The command reads all tables, decompresses all compressed data and verifies an OVA's manifest. If it finds damage that can " +
+			"cause data loss, or a partition that extends past the end of the disk, the exit status " +
 			"is 1. A wrong block count in the header causes no data loss and is only reported. The command does not check the file systems on the " +
 			"disk; use their own tools for this.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -302,8 +274,8 @@ func imageCheck() *cobra.Command {
 				if err := diskgrow.CheckFinished(i, i.Path); len(damage) == 0 && errors.Is(err, fault.Precondition) {
 					damage = append(damage, err.Error())
 				}
-				if text := partitionPastTheEnd(i); text != "" {
-					counts = append(counts, text)
+				if err := inspect.CheckComplete(i, 0); err != nil {
+					damage = append(damage, err.Error())
 				}
 				found := imageFindings{i.Path, append([]string{}, damage...), append([]string{}, counts...)}
 				if err := console.Emit(cmd, found, nil, found.print); err != nil || len(damage) == 0 {

@@ -72,13 +72,14 @@ func (c *conversion) run(cmd *cobra.Command, source, target string) (err error) 
 		return err
 	}
 	return c.with(source, func(i *vdisk.Image) (err error) {
-		if err := RequireCurrent(cmd, i); err != nil {
-			return err
-		}
 		var notes []string
 		if c.Size, notes, err = parseDiskSize(c.size, i.Size()); err != nil {
 			return err
 		}
+		if err := RequireCurrent(cmd, i, c.Size); err != nil {
+			return err
+		}
+		c.Source = i
 		onTarget, err := c.confirmTarget(cmd, i)
 		if err != nil {
 			return err

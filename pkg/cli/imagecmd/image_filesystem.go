@@ -20,7 +20,7 @@ func FileSystemOf(image *vdisk.Image) string {
 }
 
 func fileSystemOfFile(path string) string {
-	image, err := vdisk.Open(path, vdisk.Options{})
+	image, err := vdisk.Open(path, vdisk.Options{SkipChecksums: true})
 	if err != nil {
 		return ""
 	}

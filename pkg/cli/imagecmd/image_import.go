@@ -60,11 +60,11 @@ func imageImport() *cobra.Command {
 }
 
 func (o *rbdImport) run(cmd *cobra.Command, i *vdisk.Image, to string) error {
-	if err := RequireCurrent(cmd, i); err != nil {
-		return err
-	}
 	request, err := o.request(i, to)
 	if err != nil {
+		return err
+	}
+	if err := RequireCurrent(cmd, i, int64(request.Bytes)); err != nil {
 		return err
 	}
 	dir, err := connect.DataDir(cmd)

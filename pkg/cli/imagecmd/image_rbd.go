@@ -162,6 +162,9 @@ func CopyToRBD(
 		if err != nil {
 			return err
 		}
+		if err := i.CheckUnchanged(); err != nil {
+			return err
+		}
 		digest, request.Finishing = whole.Digest, true
 		done, err = session.Finish(ctx)
 		return err

@@ -85,7 +85,7 @@ func createFromImage(cmd *cobra.Command, c *csiclient.Client, request csiclient.
 
 // checkImage refuses an image that is outdated or does not match --fs, and prints notes about anything that may surprise the user.
 func (m *volumeFromImage) checkImage() error {
-	if err := imagecmd.RequireCurrent(m.cmd, m.image); err != nil {
+	if err := imagecmd.RequireCurrent(m.cmd, m.image, int64(m.request.Bytes)); err != nil {
 		return err
 	}
 	_, notes := imagecmd.ImageNotes(m.image)
@@ -236,7 +236,9 @@ func (m *volumeFromImage) fillDevice(v csiclient.Volume) error {
 	})
 	if err == nil {
 		progress := console.NewProgressBar(m.cmd.ErrOrStderr(), "written")
-		err = vdisk.Fill(m.cmd.Context(), m.image, device, progress.Show)
+		if err = vdisk.Fill(m.cmd.Context(), m.image, device, progress.Show); err == nil {
+			err = m.image.CheckUnchanged()
+		}
 		m.filled = err == nil
 		progress.Close()
 	}

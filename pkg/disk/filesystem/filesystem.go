@@ -36,6 +36,8 @@ type Info struct {
 	Group storage.Bytes
 	// Sector is the largest logical sector size that the device may have. With larger sectors, the kernel refuses to mount the file system.
 	Sector storage.Bytes
+
+	hasOrphanFile bool
 }
 
 // Sector is the largest logical sector size that disks have. New file systems are created for this size, because a disk that is added later
@@ -84,6 +86,7 @@ func parse(buf []byte) Info {
 		info := infoFromBlocks(Ext4, blocks, block)
 		info.Sector = storage.Bytes(block)
 		info.Group = storage.Bytes(uint64(binary.LittleEndian.Uint32(ext[0x20:])) * block)
+		info.hasOrphanFile = binary.LittleEndian.Uint32(ext[0x5c:])&0x1000 != 0 // s_feature_compat, COMPAT_ORPHAN_FILE
 		return info
 	}
 	return Info{}

@@ -93,7 +93,8 @@ func (i *Image) openArchive(file content.Disk, name string, options Options) (er
 
 // openMember opens a member of the image's archive.
 func (i *Image) openMember(name string, options Options) error {
-	file, err := i.archive.Open(name)
+	i.verifies = !options.SkipChecksums
+	file, err := i.openVerified(name)
 	if err != nil {
 		return err
 	}
@@ -103,6 +104,21 @@ func (i *Image) openMember(name string, options Options) error {
 		return err
 	}
 	return i.openFormat(file, nil)
+}
+
+// openVerified opens a file of the image's archive, and records whether it differs from the manifest.
+func (i *Image) openVerified(name string) (content.Disk, error) {
+	file, err := i.archive.Open(name)
+	if err != nil || !i.verifies {
+		return file, err
+	}
+	mismatches, err := i.archive.Verify(name, file)
+	if err != nil {
+		_ = file.Close()
+		return nil, err
+	}
+	i.mismatches = append(i.mismatches, mismatches...)
+	return file, nil
 }
 
 // sibling returns the archive entry for a file name that the image refers to, or "" if there is none.
@@ -120,7 +136,7 @@ func (i *Image) archivedExtent(name string) (content.Disk, error) {
 	if member == "" {
 		return nil, cmp.Or(err, fault.New(fault.Unsupported, "a disk in an archive refers to the external file %q", name))
 	}
-	file, err := i.archive.Open(member)
+	file, err := i.openVerified(member)
 	if err == nil {
 		i.FileBytes += file.Size()
 	}

@@ -29,6 +29,15 @@ type Target struct {
 	Size      int64  // the new disk's size in bytes; 0 means the source's size
 	Overwrite bool   // replace an existing file
 	Device    Device // if not nil, Path is a block device that is overwritten
+	// Source, if not nil, is checked after the last read. If it has changed, no file gets the target's name.
+	Source *Image
+}
+
+func (t *Target) verify() error {
+	if t.Source == nil {
+		return nil
+	}
+	return t.Source.CheckUnchanged()
 }
 
 // Progress receives the progress of a conversion, in bytes of the disk.
@@ -108,7 +117,12 @@ func convert(ctx context.Context, from content.Disk, target Target, naming func(
 	if err != nil {
 		return err
 	}
-	out.beforeRename = naming
+	out.beforeRename = func(file *os.File) error {
+		if err := target.verify(); err != nil || naming == nil {
+			return err
+		}
+		return naming(file)
+	}
 	defer func() {
 		if err != nil {
 			out.discard()

@@ -27,7 +27,10 @@ func convertToDevice(ctx context.Context, from content.Disk, target Target, prog
 		return err
 	}
 	w := &overwriter{flat: flat{out: device, size: target.Size}, zero: func(off, length int64) error { return zero(ctx, device, off, length) }}
-	if err := fill(ctx, content.Resized(from, target.Size), device, w, progress); err != nil {
+	if err = fill(ctx, content.Resized(from, target.Size), device, w, progress); err == nil {
+		err = target.verify()
+	}
+	if err != nil {
 		return errors.Join(fmt.Errorf("write %s, which now contains an incomplete disk: %w", target.Path, err), filelock.Close(device))
 	}
 	osfile.RereadPartitions(device)

@@ -52,7 +52,7 @@ func convertFlat(ctx context.Context, from content.Disk, target Target, naming f
 		return err
 	}
 	out.beforeRename = naming
-	data := Target{Path: target.DataFile(), Format: Raw, Size: target.Size, Overwrite: target.Overwrite}
+	data := Target{Path: target.DataFile(), Format: Raw, Size: target.Size, Overwrite: target.Overwrite, Source: target.Source}
 	text := vmdk.FlatDescriptor(target.Subformat, filepath.Base(data.Path), target.Size, newCID())
 	if _, err = out.WriteAt(text, 0); err == nil {
 		err = convert(ctx, from, data, nil, progress)

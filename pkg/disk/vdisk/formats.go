@@ -135,6 +135,7 @@ func (i *Image) extent(name string) (content.Disk, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	i.Files, i.FileBytes = append(i.Files, path), i.FileBytes+info.Size()
+	i.stamps = append(i.stamps, stampOf(path, info))
 	return raw.Section(file.File, 0, info.Size()), nil
 }
 

@@ -1,6 +1,7 @@
 package vdisk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -19,7 +20,7 @@ import (
 
 // CanGrow returns an error if the image cannot grow to size bytes.
 func (i *Image) CanGrow(size int64) error {
-	if err := i.checkWritable(); err != nil {
+	if err := cmp.Or(i.checkWritable(), checkNotLockedByVMware(i.Path)); err != nil {
 		return err
 	}
 	switch {
@@ -38,7 +39,7 @@ func (i *Image) CanGrow(size int64) error {
 }
 
 // Grow enlarges the disk in an image to size bytes, in place. After an interruption, the image is valid and has either the old or the new
-// size. The image must not be open elsewhere. Locks keep out other Holdfast processes and QEMU, but not other machines.
+// size. An image that is open for writing is refused. Afterwards, locks keep out only other Holdfast processes and QEMU.
 func Grow(path string, options Options, size int64) error { return grow(path, options, size, false) }
 
 // Growable runs Grow's checks without changing anything.
@@ -90,6 +91,9 @@ func (dryRunFile) Sync() error                        { return errDryRunWrite }
 
 // withLockedFile opens a file for writing, locks it, and calls do. A dry run stops at the first change.
 func withLockedFile(path string, dry bool, do func(file content.Editable, length int64) error) error {
+	if err := checkNotWritten(path); err != nil {
+		return err
+	}
 	locked, err := filelock.Open(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -212,9 +216,6 @@ func (i *Image) checkTop(limit int) (damage, counts []string, err error) {
 	switch d := i.top.(type) {
 	case *qcow2.Disk:
 		damage, err = d.Check(limit)
-		if text := i.missingTail(); text != "" {
-			counts = append(counts, text)
-		}
 	case *vhd.Disk:
 		damage, err = d.Check(limit)
 	case *vdi.Image:
@@ -227,7 +228,7 @@ func (i *Image) checkTop(limit int) (damage, counts []string, err error) {
 		}
 		err = content.Each(i.top, func(content.Span) error { return nil })
 	}
-	return damage, counts, err
+	return append(damage, i.flaws()...), counts, err
 }
 
 // Allocated returns the bytes of data in the disk, including its parents.

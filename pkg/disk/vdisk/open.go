@@ -45,6 +45,8 @@ type Options struct {
 	UnpackLimit int64
 	// Unpacking receives the progress of unpacking, in compressed bytes; it may be nil.
 	Unpacking Progress
+	// SkipChecksums saves reading the whole disk of an OVA, for a caller that only describes it.
+	SkipChecksums bool
 }
 
 // Image is an open disk with all its parents.
@@ -59,6 +61,11 @@ type Image struct {
 	Files     []string // all files of the disk, excluding parents
 	FileBytes int64    // their total length
 	Padding   int64    // the bytes of zeros that complete the last sector of a raw file
+	AsIs      bool     // the user accepts any content: CheckCurrent and CheckUnchanged return nil
+
+	stamps     []stamp  // of Files
+	verifies   bool     // archive members are compared with the manifest
+	mismatches []string // the result of that comparison
 
 	top      content.Disk    // without parents
 	parent   *parentRef      // nil: none
@@ -114,6 +121,9 @@ func (i *Image) MarkedCorrupt() bool {
 	return ok && d.MarkedCorrupt()
 }
 
+// layers returns the image and its parents.
+func (i *Image) layers() []*Image { return append([]*Image{i}, i.chain...) }
+
 // AllFiles lists the files of the disk and of its parents.
 func (i *Image) AllFiles() []string {
 	all := slices.Clone(i.Files)
@@ -155,7 +165,11 @@ func openFile(path string) (*filelock.File, string, error) {
 
 // load reads the image in a locked file, without its parents. It closes the file on error.
 func load(file *filelock.File, path, member string, options Options) (*Image, error) {
-	i := &Image{Path: path, Format: options.Format, Files: []string{path}}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	i := &Image{Path: path, Format: options.Format, Files: []string{path}, stamps: []stamp{stampOf(path, info)}}
 	if err := i.open(file, member, options); err != nil {
 		i.releaseArchive()
 		return nil, fmt.Errorf("%s: %w", path, err)

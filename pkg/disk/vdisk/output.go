@@ -1,6 +1,7 @@
 package vdisk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,7 +87,8 @@ func (t *Target) checkPathFree() error {
 			return fault.New(fault.Precondition,
 				"%s is not a regular file: to write to a device, use `holdfast image convert`, which asks for a confirmation token", t.Path)
 		}
-		if err := checkNotUsedByQEMU(t.Path); err != nil { // its later writes would go to a deleted file
+		// The later writes of a virtual machine would go to a deleted file.
+		if err := cmp.Or(checkNotUsedByQEMU(t.Path), checkNotWritten(t.Path), checkNotLockedByVMware(t.Path)); err != nil {
 			return err
 		}
 	}

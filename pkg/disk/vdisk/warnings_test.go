@@ -47,9 +47,12 @@ func TestAQCOW2ThatIsCutInItsLastClusterIsReported(t *testing.T) {
 		must(t, err)
 		must(t, os.Truncate("cut.qcow2", (info.Size()+65535)&^65535-test.cut))
 		i := open(t, "cut.qcow2")
-		_, counts, err := i.Check(1)
+		damage, _, err := i.Check(1)
 		must(t, err)
-		for _, got := range []string{strings.Join(i.Warnings(), ""), strings.Join(counts, "")} {
+		if err := i.CheckCurrent(); (err != nil) != (test.missing > 0) {
+			t.Errorf("%+v: as the source of a copy: %v", test, err)
+		}
+		for _, got := range []string{strings.Join(i.Warnings(), ""), strings.Join(damage, "")} {
 			if (got != "") != (test.missing > 0) || got != "" && !strings.Contains(got, fmt.Sprintf("lacks %d bytes", test.missing)) {
 				t.Errorf("%+v: %q", test, got)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/disk/filesystem"
 )
 
 // Way is the method by which a file system is grown.
@@ -129,7 +130,14 @@ func (t Tool) growExt(ctx context.Context, file string) error {
 	if err != nil {
 		return fault.New(fault.Precondition, "the file system has errors: first run e2fsck on it inside the virtual machine: %w", err)
 	}
-	_, err = t.Run.Run(ctx, command.Cmd{Name: "resize2fs", Args: []string{file}})
+	return explainBadGrowth(filesystem.Tool{Run: t.Run}.GrowUnmounted(ctx, file))
+}
+
+// explainBadGrowth adds the next step to the error for a file system that fails its check after growing.
+func explainBadGrowth(err error) error {
+	if errors.Is(err, fault.Precondition) {
+		return fmt.Errorf("%w; only a temporary copy was affected: omit --grow-fs, and grow the file system in the virtual machine", err)
+	}
 	return err
 }
 
@@ -138,8 +146,10 @@ func (t Tool) growExt(ctx context.Context, file string) error {
 func (t Tool) growNTFS(ctx context.Context, file string) error {
 	result, err := t.Run.Run(ctx, command.Cmd{Name: "ntfsresize", Args: []string{"--no-progress-bar", file}, Stdin: strings.NewReader("y\n")})
 	switch {
-	case err == nil || ctx.Err() != nil:
-		return err
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err == nil:
+		return t.checkNTFS(ctx, file)
 	case command.ExitCode(err) < 0:
 		return fmt.Errorf("%w (ntfsresize is in the package ntfs-3g): %w", errNoTool, err)
 	}
@@ -150,6 +160,15 @@ func (t Tool) growNTFS(ctx context.Context, file string) error {
 	return fault.New(fault.Precondition,
 		"ntfsresize refuses the file system: run `chkdsk /f` in Windows and shut it down, or omit --grow-fs: %w",
 		err)
+}
+
+// checkNTFS compares the clusters of all files with the allocation bitmap. It needs --force, because growing schedules a check by Windows.
+func (t Tool) checkNTFS(ctx context.Context, file string) error {
+	_, err := t.Run.Run(ctx, command.Cmd{Name: "ntfsresize", Args: []string{"--info", "--force", "--no-progress-bar", file}})
+	if command.ExitCode(err) > 0 {
+		return explainBadGrowth(fault.New(fault.Precondition, "ntfsresize has left errors in the file system: %w", err))
+	}
+	return err
 }
 
 var errNoTool = errors.New("the required tools are not installed on this machine")

@@ -28,3 +28,7 @@ func Umask() os.FileMode {
 	unix.Umask(mask)
 	return os.FileMode(mask)
 }
+
+// HasWriter reports false. On macOS, a writer's record lock already conflicts with the flock(2) of a reader, and other writers are not
+// visible.
+func HasWriter(string) bool { return false }

@@ -38,3 +38,6 @@ func RereadPartitions(*os.File) {}
 
 // IsLocked reports false: this system cannot distinguish a record lock from this process's own lock on the file.
 func IsLocked(_ string, _, _ int64) (bool, error) { return false, nil }
+
+// DeviceWrites returns "", because only Linux's devices are supported.
+func DeviceWrites(os.FileInfo) string { return "" }

@@ -106,3 +106,17 @@ func Umask() os.FileMode { return 0 }
 
 // CopyOwner does nothing: a new file inherits the permissions of its folder.
 func CopyOwner(*os.File, os.FileInfo) {}
+
+// HasWriter reports whether a file is open for writing, also by this process. Windows then refuses a reader that shares only reading.
+func HasWriter(path string) bool {
+	name, err := windows.UTF16PtrFromString(path)
+	if err != nil {
+		return false
+	}
+	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_DELETE
+	handle, err := windows.CreateFile(name, windows.GENERIC_READ, share, nil, windows.OPEN_EXISTING, 0, 0)
+	if err == nil {
+		_ = windows.CloseHandle(handle)
+	}
+	return errors.Is(err, windows.ERROR_SHARING_VIOLATION)
+}

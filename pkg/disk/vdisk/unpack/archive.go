@@ -29,6 +29,8 @@ type Archive struct {
 	file    content.Disk
 	members map[string][]entry // a member's chunks, in order
 	users   atomic.Int64       // one reference for the caller of OpenArchive, and one per open member
+
+	checksums map[string]checksum // nil until the first Verify
 }
 
 type entry struct {
