@@ -135,3 +135,8 @@ func (i Inode) Xattr(name string) (string, error) {
 func (i Inode) SetXattr(name, value string) error {
 	return check(C.ceph_ll_setxattr(i.mount.client, i.in, text(name), unsafe.Pointer(text(value)), C.size_t(len(value)), 0, i.mount.asRoot))
 }
+
+// RemoveXattr removes an extended attribute.
+func (i Inode) RemoveXattr(name string) error {
+	return check(C.ceph_ll_removexattr(i.mount.client, i.in, text(name), i.mount.asRoot))
+}

@@ -40,6 +40,13 @@ func text(s string) *C.char { return pointer(append([]byte(s), 0)) }
 
 func pointer(b []byte) *C.char { return (*C.char)(unsafe.Pointer(unsafe.SliceData(b))) }
 
+// Release returns the major version of the library that the process has loaded.
+func Release() int {
+	var major C.int
+	C.ceph_version(&major, nil, nil)
+	return int(major)
+}
+
 // Filesystem names a file system of a connected cluster.
 type Filesystem struct {
 	Cluster unsafe.Pointer // a rados_t, whose settings and Ceph user apply

@@ -56,11 +56,15 @@ func (c *copier) setLayout(to libcephfs.Inode, attribute string, wanted libcephf
 	return nil
 }
 
-func copyQuota(from, to libcephfs.Inode) error {
-	const attribute = "ceph.quota"
-	quota, err := from.Xattr(attribute)
-	if err == nil && quota != "" {
-		err = to.SetXattr(attribute, quota)
+// copyQuota omits the root's limit of bytes, which is the volume's size.
+func (d *directory) copyQuota() error {
+	attribute := "ceph.quota"
+	if d.parent == nil {
+		attribute = "ceph.quota.max_files"
+	}
+	quota, err := d.from.Xattr(attribute)
+	if err == nil && quota != "" && quota != "0" {
+		err = d.to.SetXattr(attribute, quota)
 	}
 	if err != nil {
 		return fmt.Errorf("quota: %w", err)

@@ -1,7 +1,8 @@
 // Package treecopy copies a directory tree of a CephFS snapshot into an empty directory, with many requests in flight and bounded memory.
 //
-// The copy has the source's owners, modes, times, extended attributes, ACLs, hard links, holes, special files, layouts, and the quotas of
-// its subdirectories. Ceph's own cloner (mgr/volumes, async_cloner.py) keeps only data, owners, modes and whole seconds.
+// The copy has the source's owners, modes, times, extended attributes, ACLs, hard links, holes, special files, layouts, quotas and rules
+// for case. Ceph's own cloner (mgr/volumes, async_cloner.py) keeps only data, owners, modes and whole seconds. A tree with files of fscrypt
+// is refused.
 //
 // Invariant: no path is resolved, so no symbolic link is followed.
 //
@@ -15,6 +16,7 @@
 package treecopy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -70,11 +72,12 @@ type directory struct {
 	from, to libcephfs.Inode
 	name     string
 	parent   *directory
+	charmap  string
 	entries  sync.WaitGroup
 }
 
 // Copy gives the target's root the content and the attributes of the source's root. The target keeps its pool, its RADOS namespace and its
-// quota. Copy returns only after all its calls into Ceph, also if ctx is done. The caller must sync the target.
+// limit of bytes. Copy returns only after all its calls into Ceph, also if ctx is done. The caller must sync the target.
 func Copy(ctx context.Context, from, to Tree, buffers *Buffers, progress *ceph.CopyProgress) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -101,7 +104,7 @@ func (c *copier) report(in *directory, name string, err error) {
 
 // walk starts to copy a directory's entries. Subdirectories come last, because their listings displace those of this one from the cache.
 func (c *copier) walk(ctx context.Context, d *directory) error {
-	if err := c.setLayout(d.to, "ceph.dir.layout", d.from.Layout()); err != nil {
+	if err := cmp.Or(refuseEncrypted(d.from), d.copyCharmap(), c.setLayout(d.to, "ceph.dir.layout", d.from.Layout())); err != nil {
 		return err
 	}
 	defer func(was int) { c.pending = was }(c.pending)
@@ -165,10 +168,8 @@ func (d *directory) finish(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if d.parent != nil {
-		if err := copyQuota(d.from, d.to); err != nil {
-			return err
-		}
+	if err := d.copyQuota(); err != nil {
+		return err
 	}
 	stat, err := d.from.Stat()
 	if err != nil {
@@ -196,6 +197,9 @@ func readFile(in libcephfs.Inode, name string) (f file, _ error) {
 		return f, err
 	}
 	defer from.Release() // an open file has a reference of its own
+	if err := refuseEncrypted(from); err != nil {
+		return f, err
+	}
 	switch f.attributes, err = readAttributes(from, stat); {
 	case err != nil:
 	case stat.Type() == syscall.S_IFLNK:
