@@ -87,18 +87,16 @@ func (b *Backend) Look(ctx context.Context, site clustermap.Site, h *record.Hold
 		name = h.Of
 	}
 	h.Looked = true
-	info, err := site.Cluster.Subvolumes(h.Location.Name, h.Location.Inner).Info(ctx, name)
-	switch {
-	case errors.Is(err, fault.NotFound):
-		h.Gone = true
+	group := site.Cluster.Subvolumes(h.Location.Name, h.Location.Inner)
+	info, err := group.Info(ctx, name)
+	if err == nil && h.Kind == record.HoldingVolume {
+		h.Size = info.Used
+		h.Kept, err = group.IsRetired(ctx, name)
+	}
+	if h.Gone = errors.Is(err, fault.NotFound); h.Gone {
 		return nil
-	case err != nil:
-		return err
 	}
-	if h.Kind == record.HoldingVolume {
-		h.Kept, h.Size = info.State == ceph.SubvolumeRetained, info.Used
-	}
-	return nil
+	return err
 }
 
 // Discard removes h in the same way as a normal deletion would.

@@ -72,6 +72,8 @@ type Subvolumes interface {
 	// Retire removes a subvolume but retains its snapshots. The remains of the subvolume are removed with its last snapshot, or at once if
 	// it has no snapshots.
 	Retire(ctx context.Context, name string) error
+	// IsRetired reports whether Retire has succeeded. On a full cluster, Retire may not change the state that Info returns.
+	IsRetired(ctx context.Context, name string) (bool, error)
 	// EnsureSnapshot takes a snapshot. It succeeds and changes nothing if there is a snapshot of that name.
 	EnsureSnapshot(ctx context.Context, name, snapshot string) error
 	// RemoveSnapshot removes a snapshot, or returns fault.Busy while Ceph's manager is cloning the snapshot. Removing the last snapshot

@@ -117,6 +117,9 @@ func conformRetired(t *testing.T, clients Clients) {
 	want(t, "retirement of an absent subvolume", group.Retire(ctx, clone), fault.NotFound)
 	want(t, "retirement", group.Retire(ctx, name), nil)
 	want(t, "second retirement", group.Retire(ctx, name), nil)
+	if isRetired, err := group.IsRetired(ctx, name); err != nil || !isRetired {
+		t.Errorf("retired: %t, %v", isRetired, err)
+	}
 	info, err := group.Info(ctx, name)
 	want(t, "info", err, nil)
 	if diff := cmp.Diff(ceph.SubvolumeInfo{State: ceph.SubvolumeRetained}, info); diff != "" {

@@ -188,6 +188,11 @@ func (s *fakeSubvolumes) Retire(ctx context.Context, name string) error {
 	})
 }
 
+func (s *fakeSubvolumes) IsRetired(ctx context.Context, name string) (bool, error) {
+	info, err := s.Info(ctx, name)
+	return info.State == ceph.SubvolumeRetained, err
+}
+
 func (s *fakeSubvolumes) List(ctx context.Context) ([]string, error) {
 	if err := s.begin(ctx, "List", ""); err != nil {
 		return nil, err

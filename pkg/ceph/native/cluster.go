@@ -165,6 +165,9 @@ func encodeCommand(cmd map[string]any) ([]byte, error) {
 // managerError classifies an error from the manager. For a while after it starts, the manager reports the commands of its modules as
 // unsupported, so that error is treated as temporary.
 func managerError(err error, status string) error {
+	if err != nil && strings.Contains(status, "Traceback (most recent call last)") {
+		return exceptionError(status)
+	}
 	err = withStatus(err, "manager", status)
 	if errno(err) == syscall.EOPNOTSUPP && strings.Contains(status, "is not enabled/loaded") {
 		// Drop the errno, which would be classified as unsupported, and Ceph's advice to enable a module that is always on.

@@ -72,8 +72,11 @@ func (s *subvolumes) directly(ctx context.Context, verb, name string, fn func(co
 		"`ceph health detail` shows which: %v", err)
 }
 
-// isOfMount reports whether an error would also hit other subvolumes, unlike an unknown pool or a refused snapshot.
+// isOfMount reports whether an error would also hit other subvolumes, unlike an unknown pool or a refused snapshot. A full cluster
+// refuses only some calls.
 func isOfMount(err error) bool {
-	ofCall := []syscall.Errno{0, syscall.EINVAL, syscall.EMLINK, syscall.ENOENT, syscall.EEXIST, syscall.EPERM, syscall.EACCES}
+	ofCall := []syscall.Errno{
+		0, syscall.EINVAL, syscall.EMLINK, syscall.ENOENT, syscall.EEXIST, syscall.EPERM, syscall.EACCES, syscall.ENOSPC,
+	}
 	return !slices.Contains(ofCall, errno(err))
 }

@@ -69,7 +69,7 @@ func (o *objects) operate(ctx context.Context, verb, name string, build func(*ra
 			op := rados.CreateWriteOp()
 			defer op.Release()
 			build(op)
-			return op.Operate(ioctx, name, rados.OperationNoFlag)
+			return explainFull(op.Operate(ioctx, name, rados.OperationNoFlag))
 		})
 	})
 }

@@ -32,6 +32,14 @@ func (s *subvolumes) mgr(ctx context.Context, prefix, name string, more map[stri
 	}
 	maps.Copy(cmd, more)
 	out, err := s.cluster.Mgr(ctx, cmd, nil)
+	if name != "" && lacksFiles(err) {
+		if err = s.restoreFiles(ctx, prefix, name); err == nil {
+			out, err = s.cluster.Mgr(ctx, cmd, nil)
+		}
+		if lacksFiles(err) { // without its class, which would end a deletion
+			err = fault.New(fault.Unavailable, "another request is deleting it: try again: %v", err)
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("subvolume %s/%s/%s: %w", s.filesystem, s.group, name, err)
 	}
@@ -97,6 +105,9 @@ func (s *subvolumes) Info(ctx context.Context, name string) (ceph.SubvolumeInfo,
 		state, err := s.cloneState(ctx, name)
 		return ceph.SubvolumeInfo{State: state}, err
 	}
+	if errno(err) == syscall.ENODATA && s.isMarked(ctx, name) { // the new directory for its files has no layout
+		return ceph.SubvolumeInfo{State: ceph.SubvolumeRetained}, nil
+	}
 	return info, err
 }
 
@@ -146,13 +157,11 @@ func (s *subvolumes) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-func (s *subvolumes) Retire(ctx context.Context, name string) error {
-	return s.remove(ctx, name, map[string]any{"retain_snapshots": true})
-}
+const removeCommand = "fs subvolume rm"
 
 // remove removes a subvolume. The manager refuses that while it clones into the subvolume, and requires force afterwards.
 func (s *subvolumes) remove(ctx context.Context, name string, more map[string]any) error {
-	_, err := s.mgr(ctx, "fs subvolume rm", name, more)
+	_, err := s.mgr(ctx, removeCommand, name, more)
 	if !isAgain(err) {
 		return err
 	}
@@ -166,7 +175,7 @@ func (s *subvolumes) remove(ctx context.Context, name string, more map[string]an
 	if err != nil && !errors.Is(err, fault.Invalid) { // Invalid: the clone has finished
 		return err
 	}
-	_, err = s.mgr(ctx, "fs subvolume rm", name, map[string]any{"force": true})
+	_, err = s.mgr(ctx, removeCommand, name, map[string]any{"force": true})
 	return err
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/subvolumedir"
 )
 
@@ -42,6 +41,9 @@ func (s *subvolumes) RemoveSnapshot(ctx context.Context, name, snapshot string) 
 		force := strings.Contains(err.Error(), "failed to remove snapshot metadata")
 		_, err = s.mgr(ctx, "fs subvolume snapshot rm", name, map[string]any{"snap_name": snapshot, "force": force})
 	}
+	if err == nil && s.isMarked(ctx, name) {
+		s.requestSweep() // it removes the subvolume after its last snapshot
+	}
 	if errors.Is(err, fault.NotFound) {
 		if finishErr := s.finishRetired(ctx, name); finishErr != nil {
 			return finishErr
@@ -56,23 +58,6 @@ func (s *subvolumes) pendingClones(ctx context.Context, name, snapshot string) (
 		return nil, err
 	}
 	return decodePendingClones(out)
-}
-
-// finishRetired removes a retired subvolume that has no snapshots left. Such a subvolume remains if the manager dies after removing the
-// last snapshot but before removing the subvolume.
-func (s *subvolumes) finishRetired(ctx context.Context, name string) error {
-	info, err := s.Info(ctx, name)
-	if errors.Is(err, fault.NotFound) || err == nil && info.State != ceph.SubvolumeRetained {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	err = s.Remove(ctx, name)
-	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Busy) {
-		return nil
-	}
-	return err
 }
 
 func (s *subvolumes) Snapshots(ctx context.Context, name string) ([]string, error) {

@@ -14,7 +14,7 @@ import (
 var ownPath = regexp.MustCompile(`\npath = ` + Root + `/[^/]+/hf-`)
 
 // Sweep frees the space of Holdfast's subvolumes that the module has removed or retired, in all groups. It checks every subvolume. It
-// returns the retired subvolumes in which it found files, because the module keeps those even without snapshots.
+// returns the marked subvolumes, and the retired ones in which it found files, because the module keeps those even without snapshots.
 //
 // The module of Ceph 20 fails at a directory whose name is not UTF-8 (cephfs.pyx, rmdir). It then repeats a removed subvolume forever, and
 // purges no other. It forgets the files of a retired one.
@@ -22,21 +22,36 @@ func Sweep(ctx context.Context, volumes libcephfs.Inode) (retired []Subvolume, e
 	_, err = purgeEntries(ctx, volumes, trashDir, isOwnOrPartlyPurged)
 	listErr := eachDirectory(ctx, volumes, func(name string) bool { return !strings.HasPrefix(name, "_") },
 		func(groupName string, group libcephfs.Inode) error {
-			return eachDirectory(ctx, group, func(name string) bool { return strings.HasPrefix(name, "hf-") },
-				func(name string, base libcephfs.Inode) error {
-					hasFiles := false
-					_, purgeErr := purgeEntries(ctx, base, ".trash", func(libcephfs.Inode, string) bool {
-						hasFiles = hasFiles || isRetired(base)
-						return hasFiles
-					})
-					if hasFiles {
-						retired = append(retired, Subvolume{volumes, groupName, name})
-					}
-					err = errors.Join(err, purgeErr)
-					return nil
-				})
+			return eachDirectory(ctx, group, func(string) bool { return true }, func(name string, base libcephfs.Inode) error {
+				isLeft, sweepErr := sweepSubvolume(ctx, base, strings.HasPrefix(name, "hf-"))
+				if isLeft {
+					retired = append(retired, Subvolume{volumes, groupName, name})
+				}
+				err = errors.Join(err, sweepErr)
+				return nil
+			})
 		})
 	return retired, errors.Join(err, listErr)
+}
+
+// sweepSubvolume reports whether the caller must remove the subvolume if it has no snapshots. Of the subvolumes that Holdfast has not
+// created, it changes only the marked ones, which it has adopted.
+func sweepSubvolume(ctx context.Context, base libcephfs.Inode, isOwn bool) (isLeft bool, err error) {
+	var r references
+	defer r.release()
+	if isOwn {
+		if err := r.markIfHalfRetired(base); err != nil {
+			return false, err
+		}
+	}
+	if isMarked, err := r.emptyIfMarked(ctx, base); isMarked || err != nil || !isOwn {
+		return isMarked, err
+	}
+	_, err = purgeEntries(ctx, base, ownTrash, func(libcephfs.Inode, string) bool {
+		isLeft = isLeft || isRetired(base)
+		return isLeft
+	})
+	return isLeft, err
 }
 
 func isRetired(base libcephfs.Inode) bool {
