@@ -138,7 +138,29 @@ func (search *OrphanSearch) staleness(ctx context.Context, k storedRecord, exist
 	if err != nil || !missing {
 		return staleCause{}, err
 	}
-	return explainLoss(k.record, v), nil
+	cause := explainLoss(k.record, v)
+	if k.record.Foreign != nil {
+		cause.lost, err = search.isForeignLost(ctx, k, v)
+	}
+	return cause, err
+}
+
+// isForeignLost distinguishes the loss of an adopted object from its deletion by ceph-csi, to which the volume may have been moved back.
+// ceph-csi also removes its journal's entry, but never the pool or the file system.
+func (search *OrphanSearch) isForeignLost(ctx context.Context, k storedRecord, v *survey) (bool, error) {
+	r := k.record
+	if v.listed && len(v.holdings.Refused) == 0 &&
+		!slices.ContainsFunc(v.holdings.Locations, func(l record.Location) bool { return l.ID == r.PoolID }) {
+		return true, nil
+	}
+	switch _, err := search.Backend.Adopt(ctx, k.site, r.Kind, r.Handle(k.site.Entry.ID)); {
+	case errors.Is(err, fault.NotFound):
+		return false, nil
+	case err == nil, errors.Is(err, fault.Precondition):
+		return true, nil
+	default:
+		return false, err
+	}
 }
 
 // explainLoss describes a record whose object is missing. The record must stay while its data may be recoverable: without it, the janitor
@@ -147,7 +169,7 @@ func explainLoss(r *record.Record, v *survey) staleCause {
 	cause := staleCause{
 		reason: r.Kind + " " + r.BackendName() + " is missing: ",
 		effect: "removes the metadata record; also delete any PersistentVolume or VolumeSnapshotContent that refers to it",
-		lost:   r.Foreign == nil, // ceph-csi may have deleted a volume that was moved back to it
+		lost:   true,
 	}
 	isOwnFilesystem := func(l record.Location) bool { return l.Name == r.Context["fsName"] }
 	isOwnPool := func(l record.Location) bool { return l.ID == r.PoolID }
