@@ -199,8 +199,8 @@ func (f *csiFlags) run(cmd *cobra.Command) error {
 		log.Error("cannot read the cluster map file; still using the previous version, but a restart will fail until the file is fixed",
 			logging.KeyError, err)
 	}
-	keys, err := kms.Load(filepath.Join(filepath.Dir(f.config), "kms.json"))
-	if err != nil {
+	keys := kms.Load(filepath.Join(filepath.Dir(f.config), "kms.json"))
+	if err := keys.Err(); err != nil {
 		log.Error("a configured KMS is unusable", logging.KeyError, err)
 	}
 	if err := f.readTopology(cmd.Context()); err != nil {

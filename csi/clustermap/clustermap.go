@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
@@ -307,14 +308,14 @@ func (m *Map) Credentials(id storage.ClusterID) (ceph.Credentials, error) {
 	}
 	prefix := filepath.Join(m.credentialsDir, string(id))
 	separator := "/"
-	user, err := os.ReadFile(prefix + separator + "userID")
+	user, err := userfile.ReadText(prefix + separator + "userID")
 	if errors.Is(err, fs.ErrNotExist) {
 		separator = "."
-		user, err = os.ReadFile(prefix + separator + "userID")
+		user, err = userfile.ReadText(prefix + separator + "userID")
 	}
 	if err == nil {
 		var key []byte
-		if key, err = os.ReadFile(prefix + separator + "userKey"); err == nil {
+		if key, err = userfile.ReadText(prefix + separator + "userKey"); err == nil {
 			return ceph.Credentials{
 				User: strings.TrimSpace(string(user)),
 				Key:  storage.NewSecret(strings.TrimSpace(string(key))),

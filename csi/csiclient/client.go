@@ -72,7 +72,7 @@ func (c *Client) Close() {
 }
 
 func readYAML(path string, into any) error {
-	data, err := os.ReadFile(path)
+	data, err := userfile.ReadText(path)
 	if err != nil {
 		return err
 	}

@@ -63,11 +63,11 @@ func (k Keyring) Wrap(ctx context.Context, id string, key storage.Secret) (Wrapp
 
 // Unwrap returns the key. A fault.Denied error explains the consequence and the next step.
 func (k Keyring) Unwrap(ctx context.Context, w Wrapped) (storage.Secret, error) {
-	if k.config.Knows(w.KMS) != nil {
+	from, list, err := k.open(w.KMS)
+	if _, isUnknown := errors.AsType[unknownError](err); isUnknown {
 		return storage.Secret{}, fault.New(fault.Invalid, "the volume's key is wrapped by KMS %q, which does not exist in kms.json: "+
 			"restore that entry. %s", w.KMS, importAdvice)
 	}
-	from, list, err := k.open(w.KMS)
 	if err != nil {
 		return storage.Secret{}, err
 	}
@@ -85,15 +85,13 @@ func (k Keyring) Unwrap(ctx context.Context, w Wrapped) (storage.Secret, error) 
 }
 
 // open returns the KMS with the ID, and its backends.
-func (k Keyring) open(id string) (source, []Backend, error) {
-	if err := k.config.Knows(id); err != nil {
-		return nil, nil, err
-	}
-	from := k.config[id]
+func (k Keyring) open(id string) (from source, list []Backend, err error) {
 	if id == Default {
 		from = secrets(k.secrets)
+	} else if from, err = k.config.find(id); err != nil {
+		return nil, nil, err
 	}
-	list, err := from.backends()
+	list, err = from.backends()
 	if err != nil {
 		return nil, nil, fmt.Errorf("KMS %q: %w", id, err)
 	}

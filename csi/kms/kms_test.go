@@ -134,8 +134,9 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"a":{"type":"file","path":"/x"}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := Parse(data)
-		for id := range c {
-			if err == nil && c.Knows(id) != nil {
+		all, _ := c.entries()
+		for id := range all {
+			if _, unknown := c.find(id); err == nil && unknown != nil {
 				t.Errorf("%q is in the config and not known", id)
 			}
 		}

@@ -2,11 +2,12 @@ package kms
 
 import (
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
 )
 
 // These are the keys under which a call's secrets store passphrases. Passphrase is the same key that ceph-csi uses. OldPassphrase is tried
@@ -26,7 +27,8 @@ type secrets map[string]string
 func (s secrets) backends() ([]Backend, error) {
 	if s[Passphrase] == "" {
 		return nil, fault.New(fault.Denied,
-			"the request's secrets do not contain %q, which encrypted volumes need (StorageClass: provisioner-secret and node-stage-secret)",
+			"the request's secrets do not contain %q, which encrypted volumes need "+
+				"(StorageClass: provisioner-secret, and a node-stage-secret such as holdfast-csi-rbd-node-encrypted)",
 			Passphrase)
 	}
 	return passphrases(s[Passphrase], s[OldPassphrase]), nil
@@ -53,13 +55,18 @@ func parseFile(entry []byte) (source, error) {
 	return file{e.Path}, nil
 }
 
+// backends also tries each passphrase with a byte order mark, which earlier versions took for a part of it. The user may have saved the
+// file without the mark since.
 func (f file) backends() ([]Backend, error) {
-	value, err := readSecret(f.path)
+	value, stored, err := readSecretAsStored(f.path)
 	if err != nil {
 		return nil, err
 	}
-	old, _ := readSecret(f.path + oldSuffix)
-	return passphrases(value, old), nil
+	values := []string{value, userfile.ByteOrderMark + value, stored}
+	if old, stored, err := readSecretAsStored(f.path + oldSuffix); err == nil {
+		values = slices.Insert(append(values, userfile.ByteOrderMark+old, stored), 1, old)
+	}
+	return passphrases(values...), nil
 }
 
 func (f file) lookFor() string {
@@ -67,24 +74,29 @@ func (f file) lookFor() string {
 		"or restore the old value", f.path, f.path+oldSuffix)
 }
 
-// readSecret returns a file's content without trailing line breaks. An empty file is an error.
+// readSecret returns a file's text without trailing line breaks. An empty file is an error.
 func readSecret(path string) (string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return "", fault.As(fault.Unavailable, fmt.Errorf("read a secret of the KMS: %w", err))
-	}
-	value := strings.TrimRight(string(data), "\r\n")
-	if value == "" {
-		return "", fault.New(fault.Precondition, "a KMS secret is empty: %s", path)
-	}
-	return value, nil
+	value, _, err := readSecretAsStored(path)
+	return value, err
 }
 
-// passphrases returns a backend for each passphrase that is not empty.
+// readSecretAsStored is like readSecret, and also returns the undecoded bytes without trailing line breaks.
+func readSecretAsStored(path string) (value, stored string, err error) {
+	data, err := userfile.Read(path, userfile.TextLimit)
+	if err != nil {
+		return "", "", fault.As(fault.Unavailable, fmt.Errorf("read a secret of the KMS: %w", err))
+	}
+	if value = userfile.Secret(data).Reveal(); value == "" {
+		return "", "", fault.New(fault.Precondition, "a KMS secret is empty: %s", path)
+	}
+	return value, strings.TrimRight(string(data), "\r\n"), nil
+}
+
+// passphrases returns a backend for each distinct passphrase that is not empty.
 func passphrases(values ...string) []Backend {
 	var list []Backend
-	for _, value := range values {
-		if value != "" {
+	for i, value := range values {
+		if value != "" && !slices.Contains(values[:i], value) {
 			list = append(list, passphrase{storage.NewSecret(value)})
 		}
 	}
