@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +32,7 @@ func attachCommand() *cobra.Command {
 	flags.StringVar(&cfg.Socket, "socket", "/run/holdfast/attach.sock", "unix socket for the node service; only root can open it")
 	flags.StringVar(&cfg.StateDir, "state-dir", "/run/holdfast/attach",
 		"directory for the state files of attached volumes; its path may be at most 80 bytes long")
-	flags.DurationVar(&cfg.OpTimeout, "op-timeout", 2*time.Minute,
-		"timeout after which a Ceph operation fails with an I/O error instead of hanging")
+	flags.DurationVar(&cfg.OpTimeout, "op-timeout", 0,
+		"timeout after which a Ceph operation fails with an I/O error, which shuts a file system down (default: wait for the cluster)")
 	return cmd
 }

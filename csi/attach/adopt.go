@@ -49,7 +49,7 @@ func (d *Directories) Adopt(ctx context.Context, dir Directory, target string) (
 		return Mount{}, false, fmt.Errorf("hand over %s: %w", status.Path, err)
 	}
 	d.log.Info("adopted a working mount", logging.KeyVolume, dir.Volume, logging.KeyPath, target, "pid", status.PID)
-	return Mount{Mounter: UserFS, Volume: dir.Volume, Target: target}, true, nil
+	return Mount{Mounter: UserFS, Volume: dir.Volume, Target: target, Current: status.Current}, true, nil
 }
 
 // fuseMounts lists the mounts of an attachment's ceph-fuse. It reads only the mount table, so a dead file system cannot block it. The

@@ -62,7 +62,17 @@ type Device struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Mapped holds the path of the krbd device if the image is encrypted. In that case Path is the dm-crypt device on top of it.
 	Mapped string `json:"mapped,omitempty"`
+	// Current is the attachd.Status field of that name.
+	Current bool `json:"current,omitempty"`
 }
+
+// IsOutdated reports whether a helper process serves an attachment with the unsafe settings of an earlier version.
+func IsOutdated(mounter string, isCurrent bool) bool {
+	return !isCurrent && (mounter == FuseLoop || mounter == UserFS)
+}
+
+// PageCacheOption is the mount option with which ceph-fuse uses the page cache even for a shared directory. The kernel's client ignores it.
+const PageCacheOption = "x-holdfast.page-cache"
 
 // header returns the number of bytes that precede the data in the image.
 func (d Device) header() storage.Bytes {
@@ -109,6 +119,7 @@ type Directory struct {
 	Filesystem    string
 	Path          string // relative to the root of the file system
 	ReadOnly      bool
+	Shared        bool   // other nodes may change the files
 	Mounter       string // KernelFS, UserFS or Auto ("" is Auto)
 	KernelOptions string // comma separated
 	FuseOptions   string
@@ -121,6 +132,8 @@ type Mount struct {
 	Mounter string `json:"mounter"`
 	Volume  string `json:"volume"`
 	Target  string `json:"target"`
+	// Current is the attachd.Status field of that name.
+	Current bool `json:"current,omitempty"`
 }
 
 // Config holds the dependencies of Devices and Directories.

@@ -65,16 +65,20 @@ func (d *Devices) Attach(ctx context.Context, img Image) (Device, error) {
 	}
 	d.log.Debug("mounter chosen", logging.KeyVolume, img.Volume, "mounter", mounter, "reason", reason)
 	var path string
+	var helper attachd.Status
 	switch mounter {
 	case Krbd:
 		path, err = d.attachMapped(ctx, img)
 	case FuseLoop:
-		path, err = d.attachLoop(ctx, img)
+		if path, err = d.attachLoop(ctx, img); err == nil {
+			helper, err = d.keeper.Describe(ctx, ID(img.Volume))
+		}
 	}
 	if err != nil {
 		return Device{}, fmt.Errorf("attach with mounter %s: %w", mounter, err)
 	}
 	dev := device(img, mounter, path)
+	dev.Current = helper.Current
 	if dev.Encrypted && mounter == Krbd {
 		return d.unlock(ctx, img, dev)
 	}

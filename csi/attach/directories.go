@@ -40,15 +40,16 @@ func (d *Directories) Mount(ctx context.Context, dir Directory, target string) (
 		return Mount{}, err
 	}
 	d.log.Debug("mounter chosen", logging.KeyVolume, dir.Volume, "mounter", mounter, "reason", reason)
+	m := Mount{Mounter: mounter, Volume: dir.Volume, Target: target}
 	if mounter == KernelFS {
 		err = d.mountKernel(ctx, dir, target)
 	} else {
-		err = d.mountUser(ctx, dir, target)
+		m.Current, err = d.mountUser(ctx, dir, target)
 	}
 	if err != nil {
 		return Mount{}, fmt.Errorf("mount %s with mounter %s: %w", dir.Path, mounter, err)
 	}
-	return Mount{Mounter: mounter, Volume: dir.Volume, Target: target}, nil
+	return m, nil
 }
 
 // choose selects the mounter. It prefers the kernel's CephFS client to ceph-fuse.
@@ -200,16 +201,16 @@ func kernelMountError(err error) error {
 
 // mountUser asks the attach daemon to mount the volume with ceph-fuse inside the daemon's own directory, and then moves that mount to
 // target. This way, the daemon needs no access to other directories.
-func (d *Directories) mountUser(ctx context.Context, dir Directory, target string) error {
+func (d *Directories) mountUser(ctx context.Context, dir Directory, target string) (isCurrent bool, err error) {
 	mounted, inside := source(dir.Path)
-	options := append([]string{dir.FuseOptions}, dir.Options...)
+	options, wantsCache := fuseOptions(append([]string{dir.FuseOptions}, dir.Options...))
 	spec := attachd.Spec{
 		ID: ID(dir.Volume), Kind: attachd.KindCephFS, Volume: dir.Volume, FSID: dir.FSID, Monitors: dir.Endpoint.Monitors,
 		User: dir.Credentials.User, Key: dir.Credentials.Key.Reveal(), ReadOnly: dir.ReadOnly,
-		Filesystem: dir.Filesystem, Directory: mounted, Options: fuseOptions(options),
+		Filesystem: dir.Filesystem, Directory: mounted, Options: options, PageCache: wantsCache || !dir.Shared,
 	}
 	if err := d.fence(ctx, dir, spec.ID); err != nil {
-		return err
+		return false, err
 	}
 	status, err := d.keeper.Start(ctx, spec)
 	if errors.Is(err, fault.Exists) {
@@ -218,18 +219,18 @@ func (d *Directories) mountUser(ctx context.Context, dir Directory, target strin
 		}
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := bindSubpath(status.Path, inside, target); err != nil {
-		return errors.Join(err, d.keeper.Stop(context.WithoutCancel(ctx), spec.ID))
+		return false, errors.Join(err, d.keeper.Stop(context.WithoutCancel(ctx), spec.ID))
 	}
 	// Leave target as the only mount. kubelet treats a second mount of the same directory as another user of the volume, and then never
 	// unstages the volume (GetDeviceMountRefs).
 	if err := unix.Unmount(status.Path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
-		return errors.Join(fmt.Errorf("hand over %s: %w", status.Path, err), unix.Unmount(target, unix.MNT_DETACH),
+		return false, errors.Join(fmt.Errorf("hand over %s: %w", status.Path, err), unix.Unmount(target, unix.MNT_DETACH),
 			d.keeper.Stop(context.WithoutCancel(ctx), spec.ID))
 	}
-	return nil
+	return status.Current, nil
 }
 
 // fence blocklists a client whose process died. Otherwise the MDS keeps the client's capabilities until its session is stale (60 s), which
@@ -253,19 +254,21 @@ func (d *Directories) fence(ctx context.Context, dir Directory, id string) error
 	return nil
 }
 
-// fuseOptions joins options, except those that only mount(8) understands.
-func fuseOptions(options []string) string {
+// fuseOptions joins options, except those that only mount(8) understands. It also reports whether they include PageCacheOption.
+func fuseOptions(options []string) (joined string, wantsCache bool) {
 	var out []string
 	for _, o := range options {
 		for _, one := range splitQuoted(o) {
 			switch one = strings.TrimSpace(one); one {
 			case "", "_netdev", "defaults", "auto", "noauto", "nofail":
+			case PageCacheOption:
+				wantsCache = true
 			default:
 				out = append(out, one)
 			}
 		}
 	}
-	return strings.Join(out, ",")
+	return strings.Join(out, ","), wantsCache
 }
 
 // Check returns an error if the helper process that serves a mount does not work.

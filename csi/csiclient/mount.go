@@ -35,6 +35,7 @@ type mountRecord struct {
 	// Temporary is set if the mounts belong to a running command. Such mounts are not restored.
 	Temporary bool `json:"temporary,omitempty"`
 	Confined  bool `json:"confined,omitempty"`
+	PageCache bool `json:"pageCache,omitempty"`
 	// AllowSetuid is nil in the records of older versions, which allowed it for all mounts that are not confined.
 	AllowSetuid *bool `json:"allowSetuid,omitempty"`
 	// ID, Name and Driver are empty in the records of older versions.
@@ -46,7 +47,7 @@ type mountRecord struct {
 }
 
 // isUnmounting reports whether the last mount is gone, and the volume could not be detached.
-func (m mountRecord) isUnmounting() bool { return len(m.Targets) == 0 && m.Device != [2]int{} }
+func (m mountRecord) isUnmounting() bool { return len(m.Targets) == 0 && (m.ID != "" || m.Device != [2]int{}) }
 
 const mountsFile = "mounts.json"
 
@@ -166,6 +167,8 @@ type MountOptions struct {
 	// AllowSetuid omits the options nosuid and nodev. They are the default, because any volume may get files from NFS clients, a mirror,
 	// a backup or an image. A further mount of a volume takes the setting of the others.
 	AllowSetuid bool
+	// PageCache sets attach.PageCacheOption on a CephFS volume. A further mount of a volume takes the setting of the others.
+	PageCache bool
 }
 
 // Mount publishes the volume to this node, stages it and mounts it at the target. A repeated call with the same target changes nothing if
@@ -219,12 +222,12 @@ func (c *Client) mount(ctx context.Context, v Volume, o MountOptions) error {
 		return err
 	}
 	if !o.Block {
-		wanted.GetMount().MountFlags = mountFlags(o.AllowSetuid, setuid)
+		wanted.GetMount().MountFlags = append(mountFlags(o.AllowSetuid, setuid), cacheFlags(o)...)
 	}
 	// The record is written first, so that an unmount after a crash finds the mount.
 	before := m
 	m.Block, m.ReadOnly, m.Confined, m.ID, m.Name, m.Driver = o.Block, o.ReadOnly, o.Confined, v.ID, v.Name, v.Driver
-	m.Temporary, m.AllowSetuid = o.Temporary && (len(m.Targets) == 0 || m.Temporary), setuid
+	m.Temporary, m.AllowSetuid, m.PageCache = o.Temporary && (len(m.Targets) == 0 || m.Temporary), setuid, o.PageCache
 	if !slices.Contains(m.Targets, o.Target) {
 		m.Targets = append(slices.Clone(m.Targets), o.Target)
 	}
@@ -309,7 +312,7 @@ func (c *Client) Unmount(ctx context.Context, v Volume, target string) error {
 	if len(m.Targets) > 0 {
 		return nil
 	}
-	if err = c.release(ctx, v); err != nil && m.isUnmounting() {
+	if err = c.release(ctx, v); err != nil && m.Device != [2]int{} {
 		if user := otherUser(&mountinfo.Info{Major: m.Device[0], Minor: m.Device[1]}, nil); user != "" {
 			return fault.New(fault.Busy, "volume %s is still in use, because %s: stop that process or its container, and unmount the "+
 				"volume again", v.Name, user)

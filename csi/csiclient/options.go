@@ -7,12 +7,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // admit returns the options of a further mount, or an error if they conflict with those of the volume's mounts.
 func (m mountRecord) admit(v Volume, o MountOptions) (MountOptions, error) {
 	switch {
+	case o.PageCache && v.Driver != storage.CephFS:
+		return o, fault.New(fault.Invalid, "volume %s is an rbd volume, which always has the page cache: omit that option", v.Name)
 	case len(m.Targets) == 0:
 		o.AllowSetuid = o.AllowSetuid && !o.Confined
 		return o, nil
@@ -22,6 +26,8 @@ func (m mountRecord) admit(v Volume, o MountOptions) (MountOptions, error) {
 			v.Name, m.Targets, m.Block, m.ReadOnly)
 	case o.AllowSetuid && !m.allowsSetuid():
 		return o, fault.New(fault.Precondition, "volume %s is mounted at %v with nosuid,nodev: unmount it there first", v.Name, m.Targets)
+	case o.PageCache && !m.PageCache:
+		return o, fault.New(fault.Precondition, "volume %s is mounted at %v without the page cache: unmount it there first", v.Name, m.Targets)
 	case o.Temporary || m.Confined && m.find(o.Target) != "": // the command may repair a mount of the web page
 		o.Confined = m.Confined
 	case m.Confined && !o.Confined && m.Temporary:
@@ -30,8 +36,25 @@ func (m mountRecord) admit(v Volume, o MountOptions) (MountOptions, error) {
 		return o, fault.New(fault.Precondition, "volume %s is mounted at %v, and the web page and the commands cannot both mount a "+
 			"volume: unmount it there first", v.Name, m.Targets)
 	}
-	o.AllowSetuid = m.allowsSetuid()
+	o.AllowSetuid, o.PageCache = m.allowsSetuid(), m.PageCache
 	return o, nil
+}
+
+// flags returns the flags of `holdfast volume mount` that recreate this kind of mount.
+func (m mountRecord) flags() (list []string) {
+	if m.Block {
+		list = append(list, "--block")
+	}
+	if m.ReadOnly {
+		list = append(list, "--read-only")
+	}
+	if m.AllowSetuid != nil && m.allowsSetuid() {
+		list = append(list, "--allow-setuid")
+	}
+	if m.PageCache {
+		list = append(list, "--page-cache")
+	}
+	return list
 }
 
 func (m mountRecord) allowsSetuid() bool {
@@ -57,6 +80,16 @@ func mountFlags(allowsSetuid bool, recorded *bool) []string {
 	}
 	return nil
 }
+
+func cacheFlags(o MountOptions) []string {
+	if o.PageCache {
+		return []string{attach.PageCacheOption}
+	}
+	return nil
+}
+
+// HasPageCache reports whether the volume's mounts on this machine have MountOptions.PageCache.
+func (c *Client) HasPageCache(v Volume) bool { return c.mounts(v.ID).PageCache }
 
 // hasUnrequestedSetuid reports whether an older version has made a mount on which the kernel honours setuid bits.
 func (m mountRecord) hasUnrequestedSetuid(table mountTable) bool {

@@ -49,6 +49,8 @@ type MountCheck struct {
 	Eviction string
 	// These are the defaults of older versions. IsOpenToAll means that every account can delete the files in a CephFS volume's root.
 	HasUnrequestedSetuid, IsOpenToAll bool
+	// IsOutdated means that the process that serves the mounts has the unsafe settings of an earlier version.
+	IsOutdated bool
 }
 
 // Expected returns the volumes that should be mounted on this machine, with outer mount points before inner ones. Only ID, Name and Driver
@@ -173,16 +175,7 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 	}
 	m := c.mounts(v.ID)
 	v.Mounts, v.Missing = table.split(m, c.staging(v.ID))
-	check := MountCheck{Volume: v, Targets: m.Targets, State: MountWorks, Eviction: c.recordedEviction(v.ID)}
-	if m.Block {
-		check.Flags = append(check.Flags, "--block")
-	}
-	if m.ReadOnly {
-		check.Flags = append(check.Flags, "--read-only")
-	}
-	if m.AllowSetuid != nil && m.allowsSetuid() {
-		check.Flags = append(check.Flags, "--allow-setuid")
-	}
+	check := MountCheck{Volume: v, Targets: m.Targets, Flags: m.flags(), State: MountWorks, Eviction: c.recordedEviction(v.ID)}
 	if len(m.Targets) == 0 {
 		return check, nil
 	}
@@ -197,7 +190,7 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 		check.Volume.Space = spaceOf(v.Driver, stats)
 		check.IsOpenToAll = err == nil && v.Driver == storage.CephFS && isOpenToAll(path)
 	}
-	check.HasUnrequestedSetuid = m.hasUnrequestedSetuid(table)
+	check.HasUnrequestedSetuid, check.IsOutdated = m.hasUnrequestedSetuid(table), len(trailer.Get(volumeapi.TrailerOutdated)) > 0
 	if evicted := trailer.Get(volumeapi.TrailerEvicted); len(evicted) > 0 && !m.ReadOnly {
 		check.Eviction = evicted[0]
 	}

@@ -56,6 +56,7 @@ func MountsOf(dir string, driver storage.Driver, name string) (list []MountOptio
 			if m.Name == name && m.Driver == driver {
 				list = append(list, MountOptions{
 					Target: target, Block: m.Block, ReadOnly: m.ReadOnly, Confined: m.Confined, AllowSetuid: m.AllowSetuid != nil && *m.AllowSetuid,
+					PageCache: m.PageCache,
 				})
 			}
 		}

@@ -65,6 +65,8 @@ type Note struct {
 	Clients     []Client   `json:"clients,omitempty"`
 	Unknown     string     `json:"unknown,omitempty"` // the mounter of a client whose address could not be determined
 	Fenced      *time.Time `json:"fenced,omitempty"`  // when the volume was unpublished and the node's clients were blocklisted
+	// Current is set if a helper process with the present settings serves the attachment. See attach.IsOutdated.
+	Current bool `json:"current,omitempty"`
 }
 
 // Addresses returns the clients' addresses.

@@ -69,12 +69,12 @@ func (s *Server) announce(ctx context.Context, st *staging) error {
 
 // claim records the client that will write to the volume from now on. An empty address means that the client is unknown or cannot write.
 // claim fails if a controller has unpublished the volume meanwhile, and the caller must then detach the volume.
-func (s *Server) claim(ctx context.Context, st *staging, mounter string, client ceph.ClientAddress) error {
+func (s *Server) claim(ctx context.Context, st *staging, mounter string, client ceph.ClientAddress, isCurrent bool) error {
 	if st.note == nil {
 		return nil
 	}
 	note := st.note.Value
-	note.Attaching, note.Fenced, note.Clients, note.Unknown = "", nil, nil, ""
+	note.Attaching, note.Fenced, note.Clients, note.Unknown, note.Current = "", nil, nil, "", isCurrent
 	if client == "" && !st.cap.readOnly() {
 		note.Unknown = mounter
 	}

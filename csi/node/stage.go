@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/csi/fence"
+	"github.com/holdfast-storage/holdfast/csi/request/capability"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -280,7 +281,7 @@ func (s *Server) stageDirectory(ctx context.Context, st *staging, v *staged) err
 		Cluster: st.conn, Volume: st.volume, FSID: st.fsid, Endpoint: st.site.Endpoint(), Credentials: st.creds,
 		Filesystem: st.context.Filesystem, Path: st.context.SubvolumePath, ReadOnly: st.cap.readOnly(), Mounter: st.context.Mounter,
 		KernelOptions: st.context.KernelMountOptions, FuseOptions: st.context.FuseMountOptions, Options: st.cap.flags,
-		Location: s.readLocation(st),
+		Location: s.readLocation(st), Shared: !capability.SingleNode(st.cap.mode) && st.context.ReadOnly != "true", // a snapshot never changes
 	}, st.target)
 	s.cfg.Observer.Attached(s.cfg.Driver, m.Mounter, time.Since(start), err)
 	v.Mount = &m
@@ -307,7 +308,7 @@ func (s *Server) claimDirectory(ctx context.Context, st *staging, m attach.Mount
 	if err != nil {
 		return err
 	}
-	return s.claim(ctx, st, m.Mounter, client)
+	return s.claim(ctx, st, m.Mounter, client, m.Current)
 }
 
 // mountDirectory mounts a directory on target. If a running attacher still has it mounted for pods, that mount is reused, so that old and

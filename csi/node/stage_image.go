@@ -72,7 +72,7 @@ func (s *Server) attachImage(ctx context.Context, st *staging, v *staged) error 
 	v.Device = &dev
 	client, err := s.imageClient(ctx, st, dev, found, before)
 	if err == nil {
-		err = s.claim(ctx, st, dev.Mounter, client)
+		err = s.claim(ctx, st, dev.Mounter, client, dev.Current)
 	}
 	if err != nil {
 		return errors.Join(err, s.undoAttach(ctx, dev))

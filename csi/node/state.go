@@ -114,3 +114,8 @@ func (s *store) remove(volume string) error {
 	}
 	return durable.SyncDir(s.dir)
 }
+
+// isOutdated reports whether the volume's helper process has the settings of an earlier version.
+func (v *staged) isOutdated() bool {
+	return attach.IsOutdated(v.mounter(), v.Mount != nil && v.Mount.Current || v.Device != nil && v.Device.Current)
+}

@@ -84,6 +84,9 @@ func (s *Server) checkAndAnnounce(ctx context.Context, v *staged) error {
 	if errors.Is(problem, attach.ErrLost) {
 		trailer.Set(volumeapi.TrailerLost, "true")
 	}
+	if v.isOutdated() {
+		trailer.Set(volumeapi.TrailerOutdated, "true")
+	}
 	if v.Mount != nil {
 		if eviction := s.evictions.observe(v.Volume, problem, time.Now()); eviction != "" {
 			trailer.Set(volumeapi.TrailerEvicted, eviction)

@@ -290,3 +290,6 @@ const TrailerEvicted = "holdfast-evicted"
 
 // NoPermission is part of each problem of a search for orphans that names a pool or file system outside of the CSI users' capabilities.
 const NoPermission = "no permission to read"
+
+// TrailerOutdated is the gRPC trailer that NodeGetVolumeStats sets if the volume's helper process has the settings of an earlier version.
+const TrailerOutdated = "holdfast-outdated"

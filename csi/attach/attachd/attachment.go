@@ -84,7 +84,7 @@ func (k *server) recordMount(ctx context.Context, r record) (record, error) {
 
 // launch prepares the attachment's directory and starts its helper.
 func (k *server) launch(s Spec) (record, error) {
-	r := record{Spec: s}
+	r := record{Spec: s, Current: true}
 	if err := os.MkdirAll(k.dir(s.ID), 0o700); err != nil {
 		return r, fmt.Errorf("make directory: %w", err)
 	}
@@ -144,6 +144,11 @@ func (k *server) mounted(s Spec) bool {
 func (k *server) abandon(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
+	if r.Spec.Kind == KindRBD { // it has no data yet, and would ignore SIGTERM while it waits for an OSD
+		if err := r.Process.stop(ctx, syscall.SIGKILL); err != nil {
+			return err
+		}
+	}
 	return k.clear(ctx, r, false)
 }
 
@@ -262,6 +267,7 @@ func (k *server) healthy(r record) error {
 func (k *server) status(r record) Status {
 	s := Status{
 		Spec: r.Spec, PID: r.Process.PID, Path: k.target(r.Spec), Alive: true, Running: r.Process.alive(), Client: r.Client, Device: r.Device,
+		Current: r.Current,
 	}
 	s.Spec.Key, s.Spec.Passphrase = "", ""
 	if err := k.healthy(r); err != nil {

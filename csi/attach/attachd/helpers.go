@@ -116,6 +116,12 @@ func (k *server) config(s Spec) ([]byte, error) {
 	b.WriteString("objecter timeout = 2\nobjecter tick interval = 2\n")
 	if s.Kind == KindCephFS {
 		fmt.Fprintf(&b, "admin socket = %s\n", quote(filepath.Join(k.dir(s.ID), "asok")))
+		// With its object cache, ceph-fuse returns old data after a write with O_DIRECT (Client::_write), and data from a wrong offset while
+		// another client appends. It also cannot keep the kernel's page cache out of a file that another client is changing.
+		b.WriteString("client oc = false\n")
+		if !s.PageCache {
+			b.WriteString("fuse disable pagecache = true\n")
+		}
 		// When the MDS recalls dentries, ceph-fuse by default remounts its original path, and aborts if that fails. The mount has been moved away
 		// from that path by then, so use FUSE's own invalidation (since Linux 3.18), which needs no path.
 		b.WriteString(

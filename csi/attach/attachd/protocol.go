@@ -43,6 +43,8 @@ type Spec struct {
 	Filesystem string `json:"filesystem,omitempty"`
 	Directory  string `json:"directory,omitempty"`
 	Options    string `json:"options,omitempty"` // FUSE mount options, comma separated
+	// PageCache lets the kernel cache the files of a ceph-fuse mount, which is coherent only while no other client changes them.
+	PageCache bool `json:"pageCache,omitempty"`
 }
 
 var idPattern = regexp.MustCompile(`^[0-9a-f]{8,32}$`)
@@ -91,6 +93,8 @@ type Status struct {
 	Message string `json:"message,omitempty"` // the reason why the attachment is not alive
 	Client  string `json:"client,omitempty"`  // ceph-fuse's address in the cluster: "10.0.0.1:0/123"
 	Device  string `json:"device,omitempty"`  // "major:minor" of ceph-fuse's mount
+	// Current is false if an earlier version has started the helper, with ceph-fuse's caches and a timeout for requests.
+	Current bool `json:"current,omitempty"`
 }
 
 // Ability lists the kinds of volumes that this host can attach, and explains why any other kind is unavailable.

@@ -25,19 +25,14 @@ import (
 type Config struct {
 	Socket   string // unix socket to listen on; created with mode 0600
 	StateDir string // must be short, because it contains sockets; on Kubernetes, shared with the node plugin
-	// OpTimeout is the timeout for a helper's RADOS operations. When it expires, the application gets EIO instead of hanging forever. It
-	// must be well above the time that Ceph needs to notice a dead OSD (20 s) and to peer. Zero means 2 minutes.
+	// OpTimeout is the timeout for a helper's RADOS operations. When it expires, the application gets an I/O error, and a file system shuts
+	// down. Zero means none: requests wait for the cluster, as with the kernel's clients.
 	OpTimeout time.Duration
 	Log       *slog.Logger
 }
 
-const defaultOpTimeout = 2 * time.Minute
-
 // Run serves until ctx is done. The helpers keep running.
 func Run(ctx context.Context, cfg Config) error {
-	if cfg.OpTimeout == 0 {
-		cfg.OpTimeout = defaultOpTimeout
-	}
 	if len(filepath.Join(cfg.StateDir, "0123456789abcdef", "qmp.sock")) > 107 {
 		return fault.New(fault.Invalid, "state directory %s: the path is too long for the unix sockets in it; the limit is 80 bytes",
 			cfg.StateDir)

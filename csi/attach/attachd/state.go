@@ -22,6 +22,7 @@ type record struct {
 	Client   string  `json:"client,omitempty"` // ceph-fuse's client address, recorded once the mount exists
 	Device   string  `json:"device,omitempty"` // "major:minor" of the mount; all its bind mounts share the number
 	Stopping bool    `json:"stopping,omitempty"`
+	Current  bool    `json:"current,omitempty"` // see Status
 }
 
 func (k *server) dir(id string) string { return filepath.Join(k.cfg.StateDir, id) }

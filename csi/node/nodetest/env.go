@@ -109,7 +109,7 @@ func (b *bench) startKeeper() func() {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := attachd.Run(ctx, attachd.Config{
-			Socket: b.socket, StateDir: filepath.Join(b.Dir, "k"), OpTimeout: 15 * time.Second, Log: b.log,
+			Socket: b.socket, StateDir: filepath.Join(b.Dir, "k"), Log: b.log,
 		}); err != nil {
 			b.t.Errorf("attach daemon: %v", err)
 		}

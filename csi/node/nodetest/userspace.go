@@ -40,6 +40,10 @@ func RunUserSpace(t *testing.T, env Env) {
 		{"a lost staging mount is shown again from a pod's", lostStagingMount},
 		{"a living ceph-fuse that was cut off is replaced", blocklistedFuse},
 		{"a dead ceph-fuse is told, and staging again cures it", deadDirectoryHelper},
+		{"coherence of two mounts", twoMountsAgree},
+		{"coherence of direct and buffered I/O", directAndBufferedAgree},
+		{"coherence of reads during appends", readDuringAppends},
+		{"coherence excludes a shared mmap unless the user chooses", sharedMappings},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(t, env) })
 	}

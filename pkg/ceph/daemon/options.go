@@ -11,22 +11,13 @@ import (
 
 // GetOption returns the value that a running daemon uses for an option.
 func GetOption(ctx context.Context, p config.Paths, r config.Ref, name string) (string, error) {
-	return getOption(ctx, p.AdminSocket(r), r.Name(), name)
-}
-
-// GetClientOption is GetOption for a client with an admin socket, such as ceph-fuse.
-func GetClientOption(ctx context.Context, socket, name string) (string, error) {
-	return getOption(ctx, socket, "the client", name)
-}
-
-func getOption(ctx context.Context, socket, who, name string) (string, error) {
-	response, err := send(ctx, socket, "config get", map[string]any{"var": name})
+	response, err := send(ctx, p.AdminSocket(r), "config get", map[string]any{"var": name})
 	if err != nil {
 		return "", err
 	}
 	var values map[string]string
 	if json.Unmarshal(response, &values) != nil || values[name] == "" {
-		return "", fault.New(fault.Unavailable, "%s does not report its option %s: %.100q", who, name, response)
+		return "", fault.New(fault.Unavailable, "%s does not report its option %s: %.100q", r.Name(), name, response)
 	}
 	return values[name], nil
 }

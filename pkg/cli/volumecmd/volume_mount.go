@@ -71,6 +71,9 @@ func volumeMount() *cobra.Command {
 	cmd.Flags().BoolVar(&o.AllowSetuid, "allow-setuid", false,
 		"omit the options nosuid and nodev, as for the root of a container. Everyone who can write to the volume as root can then become "+
 			"root here")
+	cmd.Flags().BoolVar(&o.PageCache, "page-cache", false,
+		"let ceph-fuse use the page cache, which a shared mmap needs, as in SQLite's WAL mode. Programs may then read old data from a file "+
+			"that another machine or a share is changing")
 	cmd.Flags().StringVar(&o.Filesystem, "fs", "", "file system to create on a new volume: xfs or ext4")
 	take.addFlags(cmd)
 	return cmd

@@ -40,7 +40,7 @@ func WhyNotReported(c Code, kind Kind) string {
 			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
 			VolumeDown:  kubelet, VolumeEvicted: kubelet,
 			VolumeWaits:        "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
-			VolumeCached:       "the node plugin does not know which other nodes have mounted a volume",
+			VolumeCached:       "only a mount option enables the cache, and the node plugin does not know which other nodes have the volume",
 			VolumeOpen:         "a pod's securityContext and the StorageClass's mountOptions decide that",
 			VolumeOrphans:      "it is only a note; the metric holdfast_csi_orphans has the number",
 			SecretsNotSaved:    "the user has created the Secrets with the passwords",

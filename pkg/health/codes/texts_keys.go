@@ -23,7 +23,7 @@ func savedKeyTexts() map[Code]Text {
 			Meaning:  "The configuration of the key management service (KMS), `kms.json`, cannot be read.",
 			Impact:   "Encrypted volumes that use it cannot be created or mounted. Mounted volumes keep working.",
 			Diagnose: "The status message names the file and the cause.",
-			Fix:      "Correct the file.",
+			Fix:      "Correct the file. The CSI services read it again at the next request.",
 		},
 		KeysMissing: {
 			Meaning: "The cluster's keys do not open some encrypted volumes or snapshots. They were encrypted before a `holdfast rescue` that got " +

@@ -18,14 +18,13 @@ func mountTexts() map[Code]Text {
 			Fix:      "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine.",
 		},
 		VolumeCached: {
-			Meaning: "This machine has mounted a CephFS volume with ceph-fuse, and another machine has mounted it too, or Holdfast " +
-				"could not check that.",
+			Meaning: "This machine has mounted a CephFS volume with ceph-fuse and --page-cache, and another machine has mounted it too, or " +
+				"Holdfast could not check that.",
 			Impact: "A program on this machine may read old data from an open file that another machine is changing, even under a lock. " +
 				"Programs that do not share open files are not affected.",
 			Diagnose: "`holdfast volume list` shows the other machines.",
-			Fix: "If your programs share files in this way, mount the volume again under a kernel that has the module ceph, or run " +
-				"`holdfast ceph config set client fuse_disable_pagecache true`. With that option, reads are slower and a shared mmap fails. " +
-				"It applies to files that are opened afterwards.",
+			Fix: "If your programs share files in this way, unmount the volume. Mount it again without --page-cache, or under a kernel that " +
+				"has the module ceph.",
 			Verify: "Within a minute, `holdfast status` shows no HF-VOLUME-CACHED.",
 		},
 		VolumeOutdated: {
@@ -33,7 +32,8 @@ func mountTexts() map[Code]Text {
 			Impact: "With ceph-fuse, a program may read old data. With RBD in user space, an outage of two minutes shuts the file system " +
 				"down, and its unsynced writes are lost.",
 			Diagnose: "The status message names the mounts.",
-			Fix:      "Stop the programs that use the volume, and unmount and mount it. On Kubernetes, drain the node.",
+			Fix: "Stop the programs that use the volume, and unmount and mount it. On Kubernetes, drain the node, and then delete its pod of " +
+				"the DaemonSet holdfast-csi-attach.",
 		},
 		VolumeOpen: {
 			Meaning: "A mounted volume has an unsafe default of an older version: every account can write to its root, or it is mounted " +

@@ -68,7 +68,7 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 // completeStatus adds the parts of a status that do not depend on the success of a pass. It reports whether they may change soon.
 func (c *clusterReconciler) completeStatus(ctx context.Context, cluster *v1alpha1.CephCluster, status *v1alpha1.CephClusterStatus) bool {
 	name := client.ObjectKeyFromObject(cluster)
-	own := slices.Concat(c.lostVolumeChecks(name, status),
+	own := slices.Concat(c.lostVolumeChecks(name, status), c.outdatedMountChecks(name), c.kmsChecks(ctx),
 		c.objectChecks(ctx, cluster, status), c.notifiers.Reconcile(cluster, status))
 	if upkeep := c.observer.UpkeepOf(name); upkeep != nil {
 		own = append(own, upkeep.Checks()...)

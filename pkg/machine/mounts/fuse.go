@@ -26,9 +26,9 @@ func fuseSources() ([]string, error) {
 	return sources, err
 }
 
-// fuseVolumes returns the volumes of a data directory that ceph-fuse has mounted. An ID selects one volume. It can return a partial list
-// together with an error.
-func fuseVolumes(ctx context.Context, dir, id string) (volumes []csiclient.Volume, err error) {
+// cachedVolumes returns the volumes of a data directory that ceph-fuse has mounted with the page cache. An ID selects one volume. It can
+// return a partial list together with an error.
+func cachedVolumes(ctx context.Context, dir, id string) (volumes []csiclient.Volume, err error) {
 	sources, err := fuseSources()
 	if err != nil || len(sources) == 0 {
 		return nil, err
@@ -40,7 +40,7 @@ func fuseVolumes(ctx context.Context, dir, id string) (volumes []csiclient.Volum
 	defer client.Close()
 	expected, err := client.Expected(ctx)
 	for _, e := range expected {
-		if id != "" && e.ID != id || !slices.Contains(sources, attachd.Source(attachd.ID(e.ID))) {
+		if id != "" && e.ID != id || !client.HasPageCache(e) || !slices.Contains(sources, attachd.Source(attachd.ID(e.ID))) {
 			continue
 		}
 		if v, failure := client.Find(ctx, e.ID, e.Driver); failure == nil {

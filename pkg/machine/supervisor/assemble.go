@@ -80,8 +80,7 @@ func (s *Supervisor) assemble() {
 	}
 	upkeep := services.NewUpkeep(log, s.in.IsMember())
 	s.observer.upkeep, s.in.Member.Upkeep = upkeep, upkeep
-	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.in.State.Member, Dir: s.in.Dir, AttachDir: s.in.AttachDir(),
-		Connect: s.access.Connect}}
+	s.sharing = &mounts.Shared{Machine: mounts.Machine{Name: s.in.State.Member, Dir: s.in.Dir, Connect: s.access.Connect}}
 	s.settings = newSettingsSync(s.in, s.access, s.life)
 	s.notifier, s.protection, s.shares = s.newNotifier(), s.newProtection(), s.newShares()
 	s.mirrors = s.newMirroring()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/pkg/base/listen"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/sizing"
@@ -115,6 +116,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *verdict.Facts) {
 			}
 		}
 		s.mounts.Refresh(ctx)
+		f.KMSErr = kms.Load(installation.KMSPath(s.in.Dir)).Err()
 	}
 	if s.in.State.CSI && (f.State == statusapi.StateUp || f.State == statusapi.StateStarting) {
 		f.Mounts = s.mounts.Current(f.State == statusapi.StateUp)

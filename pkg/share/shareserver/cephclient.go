@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
-	"github.com/holdfast-storage/holdfast/pkg/share"
 )
 
 const (
@@ -24,18 +23,19 @@ const (
 	cephKeyring = privateDir + "/keyring"
 )
 
-// cephOptions differ from those of the attach daemon: a request never times out, because the shares' clients prefer a pause to an error.
+// cephOptions set no timeout for requests, because the shares' clients prefer a pause to an error.
 //
-// The page cache is off because ceph-fuse cannot keep it coherent with other clients, and Samba does not map files. The short pings find
-// another monitor before a new MDS evicts the client.
+// The page cache is off because ceph-fuse cannot keep it coherent with other clients, and Samba does not map files. The object cache is off
+// because it can return data from a wrong offset while another client appends. When a pool is full or a client is evicted, libcephfs also
+// drops the cached writes, and NFS-Ganesha 4 then confirms the next COMMIT. The short pings find another monitor before a new MDS evicts
+// the client.
 const cephOptions = `keyring = ` + cephKeyring + `
 admin socket = ` + privateDir + `/$name.$cctid.asok
 log file =
 log to stderr = false
 err to stderr = true
 client mount timeout = 60
-client oc size = 67108864
-client oc max dirty = 33554432
+client oc = false
 client try dentry invalidate = true
 client die on failed dentry invalidate = false
 client die on failed remount = false
@@ -46,19 +46,12 @@ objecter timeout = 2
 objecter tick interval = 2
 `
 
-// exportOptions turn the cache of NFS-Ganesha's clients off, as version 6 does itself. When a pool is full or a client is evicted,
-// libcephfs drops the cached writes, and version 4 then confirms the next COMMIT.
-const exportOptions = "[%s]\nclient oc = false\n"
-
 func writeCephFiles(spec Spec) error {
 	var users []config.Entity
 	for _, name := range slices.Sorted(maps.Keys(spec.Keys)) {
 		users = append(users, config.Entity{Name: name, Key: storage.NewSecret(spec.Keys[name])})
 	}
 	conf := fmt.Appendf(nil, "[global]\nfsid = %s\nmon host = %s\n%s", spec.FSID, strings.Join(spec.Monitors, ","), cephOptions)
-	for _, s := range spec.With(share.NFS) {
-		conf = fmt.Appendf(conf, exportOptions, spec.Server.NFSUser(s.ID))
-	}
 	return errors.Join(durable.WriteIfChanged(cephConf, conf, 0o600),
 		durable.WriteIfChanged(cephKeyring, config.EncodeKeyring(users...), 0o600))
 }

@@ -125,29 +125,26 @@ func TestASharedVolumeIsReportedWhileAnotherMachineIsCutOff(t *testing.T) {
 	m1.await("the note has cleared", func(s statusapi.Status) bool { return !hasCheck(s, codes.VolumeWaits) })
 }
 
-// TestCephFuseWithoutPageCacheReadsTheWritesOfOthers follows the note of `volume mount`. Both machines keep the file open.
+// TestCephFuseWithoutPageCacheReadsTheWritesOfOthers follows the note of `volume mount --page-cache`. Both machines keep the file open.
 func TestCephFuseWithoutPageCacheReadsTheWritesOfOthers(t *testing.T) {
 	l := longLab(t, 2)
 	l.grow(2)
 	m1, m2 := l.m(1), l.m(2)
 	m1.holdfast("volume", "create", "shared", "--type", "cephfs", "--size", "64MiB", "--parameter", "mounter=fuse")
 	shared := m1.mount("shared", "")
-	m2.prints("changed on m1.*explain HF-VOLUME-CACHED", "volume", "mount", "shared", shared)
 	file := shared + "/file"
 	m1.must("sh", "-c", `printf 0 > "$0"`, file)
-	for _, m := range l.all() {
-		m.start("", "sh", "-c", `exec sleep infinity 3<> "$0"`, file)
-	}
-	m1.await("it may read old data", func(s statusapi.Status) bool { return hasCheck(s, codes.VolumeCached) })
-	m1.ceph("config", "set", "client", "fuse_disable_pagecache", "true")
-	m1.await("it reads current data", func(s statusapi.Status) bool { return !hasCheck(s, codes.VolumeCached) })
+	m2.prints("changed on m1.*explain HF-VOLUME-CACHED", "volume", "mount", "shared", shared, "--page-cache")
+	m2.must("python3", "-c", `import mmap, sys; f = open(sys.argv[1], "r+b"); mmap.mmap(f.fileno(), 1)`, file)
+	m2.await("it may read old data", func(s statusapi.Status) bool { return hasCheck(s, codes.VolumeCached) })
+	m2.holdfast("volume", "umount", "shared")
 	if _, stderr, err := m2.run("holdfast", "volume", "mount", "shared", shared); err != nil || strings.Contains(stderr, "note:") {
 		t.Errorf("a mount without the page cache: %v: %s", err, stderr)
 	}
-	l.eventually(settleLimit, "ceph-fuse has the option, and refuses a shared mmap", func() (bool, string) {
-		_, stderr, _ := m2.run("python3", "-c", `import mmap, sys; f = open(sys.argv[1], "r+b"); mmap.mmap(f.fileno(), 1)`, file)
-		return strings.Contains(stderr, "Errno 19"), stderr
-	})
+	m2.await("it reads current data", func(s statusapi.Status) bool { return !hasCheck(s, codes.VolumeCached) })
+	for _, m := range l.all() {
+		m.start("", "sh", "-c", `exec sleep infinity 3<> "$0"`, file)
+	}
 	for digit := range strings.SplitSeq("123456789", "") {
 		m1.must("sh", "-c", `printf $1 | dd of="$0" conv=notrunc,fsync`, file, digit)
 		if got := m2.must("cat", file); got != digit {

@@ -110,7 +110,20 @@ func (f Facts) evictionChecks() (list []health.Check) {
 
 // VolumeChecks returns all checks of the volumes that this machine mounts.
 func (f Facts) VolumeChecks() []health.Check {
-	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.Cached, f.waitingVolumeChecks(), f.openVolumeChecks())
+	return slices.Concat(f.mountChecks(), f.evictionChecks(), f.fullVolumeChecks(), f.Cached, f.waitingVolumeChecks(), f.openVolumeChecks(),
+		f.outdatedMountChecks(), admin.KMSChecks(installation.KMSPath(f.Dir), f.KMSErr))
+}
+
+// outdatedMountChecks names the mounts that an earlier version has made in user space.
+func (f Facts) outdatedMountChecks() (list []health.Check) {
+	for _, m := range f.Mounts {
+		if m.IsOutdated && m.State == csiclient.MountWorks && len(m.Targets) > 0 {
+			mount := f.Command(slices.Concat([]string{"volume", "mount", m.Volume.Name, m.Targets[0]}, m.Flags)...)
+			list = append(list, admin.OutdatedMountCheck(fmt.Sprintf("volume %q at %s", m.Volume.Name, strings.Join(m.Targets, ", ")),
+				fmt.Sprintf("run `%s`, then `%s`", f.Command("volume", "umount", m.Volume.Name), mount)))
+		}
+	}
+	return list
 }
 
 // upgradeChecks reports the daemons of a single machine that were started before the installed Ceph.

@@ -178,6 +178,7 @@ type Facts struct {
 	Probe               health.Probe
 	Mounts              []mounts.Status
 	Cached              []health.Check // see mounts.PageCache
+	KMSErr              error          // why kms.json cannot be used
 	Repairs             []health.Check // see rollout.Upkeep
 	NoAgent             bool           // OSDs need the agent, and none responds
 	AbsentOSDs          []string       // the names of the OSDs that are down and have no directory here
