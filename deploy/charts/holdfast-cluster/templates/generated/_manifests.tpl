@@ -910,56 +910,56 @@ spec:
           Kubernetes, raise spec.security.cephx.daemon.keyGeneration (docs/guides/operator-keys.md).{{ "{{" }}
           else if eq $labels.code "HF-KEYS-ROTATING" }}Start all machines, or remove
           those that are lost. If the warning stays, repeat `holdfast keys rotate`.{{ "{{" }}
-          else if eq $labels.code "HF-KMS-UNREADABLE" }}Correct the file.{{ "{{" }} else if
-          eq $labels.code "HF-MEMORY-LOW" }}Add memory, or give Ceph more of it with
-          `holdfast up --memory SIZE`. Then run `holdfast down` and `holdfast up`
-          (docs/guides/settings.md).{{ "{{" }} else if eq $labels.code "HF-MIRROR-MISSING"
-          }}Decide which data to keep, and run the command that the status shows.{{ "{{" }}
-          else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast
-          network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.{{ "{{" }}
-          else if eq $labels.code "HF-NO-REDUNDANCY" }}If the OSDs are files, move
-          them to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk,
-          which adds a copy: `holdfast osd prepare DISK`. Without more disks, keep
-          a copy of important data elsewhere.{{ "{{" }} else if eq $labels.code "HF-NOTIFY-FAILING"
-          }}Repair the mail server or the receiver, or correct the target with `holdfast
-          notify add NAME --replace`. On Kubernetes, correct spec.notifications of
-          the CephCluster, or the target''s Secret.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW"
-          }}If only monitors are named, as can happen after a machine has joined,
-          wait a few minutes: with three or more monitors on several machines or on
-          Kubernetes, Holdfast restarts them if the cluster is otherwise healthy.
-          If the age keeps growing, restart them one at a time: delete the pod, or
-          run `holdfast down` and `holdfast up` on the machine. For other daemons,
-          reduce the load on the disk or the CPU, and the warning clears automatically.
-          If the same OSD is always slow, its disk is failing.{{ "{{" }} else if eq $labels.code
-          "HF-OSD-PENDING" }}Add the missing volume, node or disk, or lower the device
-          set''s `count`.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW" }}Run `holdfast
-          ceph -- config-key set holdfast/reserve on`. The ratios then follow the
-          cluster''s size. They are lowered within two minutes, unless an OSD would
-          then be nearly full.{{ "{{" }} else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}Store
-          them elsewhere, for example in a password manager, and run `holdfast keys
-          confirm`.{{ "{{" }} else if eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast up
-          --data-dir DIR` starts a new supervisor. It takes over the running daemons
-          and interrupts nothing. `holdfast watchdog` and its systemd unit do that
-          automatically.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause
-          shown in the status message. If this does not help, run `holdfast down`
-          and then `holdfast up`.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING" }}Install
-          the same version of Ceph on all machines, then run `holdfast upgrade` on
-          one of them. Before the first `holdfast invite`, run `holdfast down` and
-          `holdfast up` instead.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED" }}If
-          your programs share files in this way, mount the volume again under a kernel
-          that has the module ceph, or run `holdfast ceph config set client fuse_disable_pagecache
-          true`. With that option, reads are slower and a shared mmap fails. It applies
-          to files that are opened afterwards.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OPEN"
-          }}Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients
-          create files there. For the options, unmount the volume and mount it again.
-          If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{ "{{" }}
-          else if eq $labels.code "HF-VOLUME-ORPHANS" }}`holdfast volume orphans --delete
-          --dry-run` prints the confirmation token for deleting the orphans. Holdfast
-          checks each orphan again before it deletes the orphan. An orphan that a
-          client has open is not deleted; stop the client first.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-OUTDATED" }}Stop the programs that use the volume, and unmount
-          and mount it. On Kubernetes, drain the node.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS"
-          }}Wait, or bring the other machine back.{{ "{{" }} end }}'
+          else if eq $labels.code "HF-KMS-UNREADABLE" }}Correct the file. The CSI
+          services read it again at the next request.{{ "{{" }} else if eq $labels.code "HF-MEMORY-LOW"
+          }}Add memory, or give Ceph more of it with `holdfast up --memory SIZE`.
+          Then run `holdfast down` and `holdfast up` (docs/guides/settings.md).{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-MISSING" }}Decide which data to keep,
+          and run the command that the status shows.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          }}Run or repeat `holdfast network encrypt`. A single machine first needs
+          `holdfast invite --ttl 1s`.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY"
+          }}If the OSDs are files, move them to disks: `holdfast osd move-to-disks
+          DISK...`. Otherwise add a disk, which adds a copy: `holdfast osd prepare
+          DISK`. Without more disks, keep a copy of important data elsewhere.{{ "{{" }} else
+          if eq $labels.code "HF-NOTIFY-FAILING" }}Repair the mail server or the receiver,
+          or correct the target with `holdfast notify add NAME --replace`. On Kubernetes,
+          correct spec.notifications of the CephCluster, or the target''s Secret.{{ "{{" }}
+          else if eq $labels.code "HF-OPS-SLOW" }}If only monitors are named, as can
+          happen after a machine has joined, wait a few minutes: with three or more
+          monitors on several machines or on Kubernetes, Holdfast restarts them if
+          the cluster is otherwise healthy. If the age keeps growing, restart them
+          one at a time: delete the pod, or run `holdfast down` and `holdfast up`
+          on the machine. For other daemons, reduce the load on the disk or the CPU,
+          and the warning clears automatically. If the same OSD is always slow, its
+          disk is failing.{{ "{{" }} else if eq $labels.code "HF-OSD-PENDING" }}Add the missing
+          volume, node or disk, or lower the device set''s `count`.{{ "{{" }} else if eq $labels.code
+          "HF-RESERVE-LOW" }}Run `holdfast ceph -- config-key set holdfast/reserve
+          on`. The ratios then follow the cluster''s size. They are lowered within
+          two minutes, unless an OSD would then be nearly full.{{ "{{" }} else if eq $labels.code
+          "HF-SECRETS-NOT-SAVED" }}Store them elsewhere, for example in a password
+          manager, and run `holdfast keys confirm`.{{ "{{" }} else if eq $labels.code "HF-SUPERVISOR-DOWN"
+          }}`holdfast up --data-dir DIR` starts a new supervisor. It takes over the
+          running daemons and interrupts nothing. `holdfast watchdog` and its systemd
+          unit do that automatically.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE"
+          }}Fix the cause shown in the status message. If this does not help, run
+          `holdfast down` and then `holdfast up`.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING"
+          }}Install the same version of Ceph on all machines, then run `holdfast upgrade`
+          on one of them. Before the first `holdfast invite`, run `holdfast down`
+          and `holdfast up` instead.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
+          }}If your programs share files in this way, unmount the volume. Mount it
+          again without --page-cache, or under a kernel that has the module ceph.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OPEN" }}Run `chmod o-w PATH`, or `chmod
+          +t PATH` if other accounts or NFS clients create files there. For the options,
+          unmount the volume and mount it again. If it needs setuid programs, repeat
+          `holdfast volume mount` with --allow-setuid.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS"
+          }}`holdfast volume orphans --delete --dry-run` prints the confirmation token
+          for deleting the orphans. Holdfast checks each orphan again before it deletes
+          the orphan. An orphan that a client has open is not deleted; stop the client
+          first.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OUTDATED" }}Stop the programs
+          that use the volume, and unmount and mount it. On Kubernetes, drain the
+          node, and then delete its pod of the DaemonSet holdfast-csi-attach.{{ "{{" }} else
+          if eq $labels.code "HF-VOLUME-WAITS" }}Wait, or bring the other machine
+          back.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}A power cut can lose
           writes that were synced. If the array has grown, the kernel can also crash
           at the next boot.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LOCAL" }}The backups
@@ -1118,19 +1118,20 @@ spec:
           repeats the step every 15 s.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING"
           }}The machines have different versions of Ceph installed, or some daemons
           still run an earlier version.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
-          }}This machine has mounted a CephFS volume with ceph-fuse, and another machine
-          has mounted it too, or Holdfast could not check that.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-OPEN" }}A mounted volume has an unsafe default of an older version:
-          every account can write to its root, or it is mounted without nosuid and
-          nodev.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS" }}The last search for
-          orphans found images, subvolumes, snapshots or volume records that no volume
-          needs, or whose creation or deletion was never finished.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-OUTDATED" }}A volume was mounted by an earlier version. The process
-          that serves the mount still has that version''s unsafe settings.{{ "{{" }} else
-          if eq $labels.code "HF-VOLUME-WAITS" }}This machine has mounted a CephFS
-          volume, and another machine does not respond, or the metadata server reports
-          waiting requests. CephFS lets a machine cache the files that it uses, and
-          others must wait until it gives them back.{{ "{{" }} end }}'
+          }}This machine has mounted a CephFS volume with ceph-fuse and --page-cache,
+          and another machine has mounted it too, or Holdfast could not check that.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OPEN" }}A mounted volume has an unsafe
+          default of an older version: every account can write to its root, or it
+          is mounted without nosuid and nodev.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS"
+          }}The last search for orphans found images, subvolumes, snapshots or volume
+          records that no volume needs, or whose creation or deletion was never finished.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OUTDATED" }}A volume was mounted by an
+          earlier version. The process that serves the mount still has that version''s
+          unsafe settings.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS" }}This machine
+          has mounted a CephFS volume, and another machine does not respond, or the
+          metadata server reports waiting requests. CephFS lets a machine cache the
+          files that it uses, and others must wait until it gives them back.{{ "{{" }} end
+          }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity="HEALTH_ERR"})
         > 0
       for: 5m
@@ -1172,56 +1173,56 @@ spec:
           Kubernetes, raise spec.security.cephx.daemon.keyGeneration (docs/guides/operator-keys.md).{{ "{{" }}
           else if eq $labels.code "HF-KEYS-ROTATING" }}Start all machines, or remove
           those that are lost. If the warning stays, repeat `holdfast keys rotate`.{{ "{{" }}
-          else if eq $labels.code "HF-KMS-UNREADABLE" }}Correct the file.{{ "{{" }} else if
-          eq $labels.code "HF-MEMORY-LOW" }}Add memory, or give Ceph more of it with
-          `holdfast up --memory SIZE`. Then run `holdfast down` and `holdfast up`
-          (docs/guides/settings.md).{{ "{{" }} else if eq $labels.code "HF-MIRROR-MISSING"
-          }}Decide which data to keep, and run the command that the status shows.{{ "{{" }}
-          else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast
-          network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.{{ "{{" }}
-          else if eq $labels.code "HF-NO-REDUNDANCY" }}If the OSDs are files, move
-          them to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk,
-          which adds a copy: `holdfast osd prepare DISK`. Without more disks, keep
-          a copy of important data elsewhere.{{ "{{" }} else if eq $labels.code "HF-NOTIFY-FAILING"
-          }}Repair the mail server or the receiver, or correct the target with `holdfast
-          notify add NAME --replace`. On Kubernetes, correct spec.notifications of
-          the CephCluster, or the target''s Secret.{{ "{{" }} else if eq $labels.code "HF-OPS-SLOW"
-          }}If only monitors are named, as can happen after a machine has joined,
-          wait a few minutes: with three or more monitors on several machines or on
-          Kubernetes, Holdfast restarts them if the cluster is otherwise healthy.
-          If the age keeps growing, restart them one at a time: delete the pod, or
-          run `holdfast down` and `holdfast up` on the machine. For other daemons,
-          reduce the load on the disk or the CPU, and the warning clears automatically.
-          If the same OSD is always slow, its disk is failing.{{ "{{" }} else if eq $labels.code
-          "HF-OSD-PENDING" }}Add the missing volume, node or disk, or lower the device
-          set''s `count`.{{ "{{" }} else if eq $labels.code "HF-RESERVE-LOW" }}Run `holdfast
-          ceph -- config-key set holdfast/reserve on`. The ratios then follow the
-          cluster''s size. They are lowered within two minutes, unless an OSD would
-          then be nearly full.{{ "{{" }} else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}Store
-          them elsewhere, for example in a password manager, and run `holdfast keys
-          confirm`.{{ "{{" }} else if eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast up
-          --data-dir DIR` starts a new supervisor. It takes over the running daemons
-          and interrupts nothing. `holdfast watchdog` and its systemd unit do that
-          automatically.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause
-          shown in the status message. If this does not help, run `holdfast down`
-          and then `holdfast up`.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING" }}Install
-          the same version of Ceph on all machines, then run `holdfast upgrade` on
-          one of them. Before the first `holdfast invite`, run `holdfast down` and
-          `holdfast up` instead.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED" }}If
-          your programs share files in this way, mount the volume again under a kernel
-          that has the module ceph, or run `holdfast ceph config set client fuse_disable_pagecache
-          true`. With that option, reads are slower and a shared mmap fails. It applies
-          to files that are opened afterwards.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OPEN"
-          }}Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients
-          create files there. For the options, unmount the volume and mount it again.
-          If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{ "{{" }}
-          else if eq $labels.code "HF-VOLUME-ORPHANS" }}`holdfast volume orphans --delete
-          --dry-run` prints the confirmation token for deleting the orphans. Holdfast
-          checks each orphan again before it deletes the orphan. An orphan that a
-          client has open is not deleted; stop the client first.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-OUTDATED" }}Stop the programs that use the volume, and unmount
-          and mount it. On Kubernetes, drain the node.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS"
-          }}Wait, or bring the other machine back.{{ "{{" }} end }}'
+          else if eq $labels.code "HF-KMS-UNREADABLE" }}Correct the file. The CSI
+          services read it again at the next request.{{ "{{" }} else if eq $labels.code "HF-MEMORY-LOW"
+          }}Add memory, or give Ceph more of it with `holdfast up --memory SIZE`.
+          Then run `holdfast down` and `holdfast up` (docs/guides/settings.md).{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-MISSING" }}Decide which data to keep,
+          and run the command that the status shows.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          }}Run or repeat `holdfast network encrypt`. A single machine first needs
+          `holdfast invite --ttl 1s`.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY"
+          }}If the OSDs are files, move them to disks: `holdfast osd move-to-disks
+          DISK...`. Otherwise add a disk, which adds a copy: `holdfast osd prepare
+          DISK`. Without more disks, keep a copy of important data elsewhere.{{ "{{" }} else
+          if eq $labels.code "HF-NOTIFY-FAILING" }}Repair the mail server or the receiver,
+          or correct the target with `holdfast notify add NAME --replace`. On Kubernetes,
+          correct spec.notifications of the CephCluster, or the target''s Secret.{{ "{{" }}
+          else if eq $labels.code "HF-OPS-SLOW" }}If only monitors are named, as can
+          happen after a machine has joined, wait a few minutes: with three or more
+          monitors on several machines or on Kubernetes, Holdfast restarts them if
+          the cluster is otherwise healthy. If the age keeps growing, restart them
+          one at a time: delete the pod, or run `holdfast down` and `holdfast up`
+          on the machine. For other daemons, reduce the load on the disk or the CPU,
+          and the warning clears automatically. If the same OSD is always slow, its
+          disk is failing.{{ "{{" }} else if eq $labels.code "HF-OSD-PENDING" }}Add the missing
+          volume, node or disk, or lower the device set''s `count`.{{ "{{" }} else if eq $labels.code
+          "HF-RESERVE-LOW" }}Run `holdfast ceph -- config-key set holdfast/reserve
+          on`. The ratios then follow the cluster''s size. They are lowered within
+          two minutes, unless an OSD would then be nearly full.{{ "{{" }} else if eq $labels.code
+          "HF-SECRETS-NOT-SAVED" }}Store them elsewhere, for example in a password
+          manager, and run `holdfast keys confirm`.{{ "{{" }} else if eq $labels.code "HF-SUPERVISOR-DOWN"
+          }}`holdfast up --data-dir DIR` starts a new supervisor. It takes over the
+          running daemons and interrupts nothing. `holdfast watchdog` and its systemd
+          unit do that automatically.{{ "{{" }} else if eq $labels.code "HF-UP-INCOMPLETE"
+          }}Fix the cause shown in the status message. If this does not help, run
+          `holdfast down` and then `holdfast up`.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING"
+          }}Install the same version of Ceph on all machines, then run `holdfast upgrade`
+          on one of them. Before the first `holdfast invite`, run `holdfast down`
+          and `holdfast up` instead.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
+          }}If your programs share files in this way, unmount the volume. Mount it
+          again without --page-cache, or under a kernel that has the module ceph.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OPEN" }}Run `chmod o-w PATH`, or `chmod
+          +t PATH` if other accounts or NFS clients create files there. For the options,
+          unmount the volume and mount it again. If it needs setuid programs, repeat
+          `holdfast volume mount` with --allow-setuid.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS"
+          }}`holdfast volume orphans --delete --dry-run` prints the confirmation token
+          for deleting the orphans. Holdfast checks each orphan again before it deletes
+          the orphan. An orphan that a client has open is not deleted; stop the client
+          first.{{ "{{" }} else if eq $labels.code "HF-VOLUME-OUTDATED" }}Stop the programs
+          that use the volume, and unmount and mount it. On Kubernetes, drain the
+          node, and then delete its pod of the DaemonSet holdfast-csi-attach.{{ "{{" }} else
+          if eq $labels.code "HF-VOLUME-WAITS" }}Wait, or bring the other machine
+          back.{{ "{{" }} end }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-ARRAY-PARITY-LOG" }}A power cut can lose
           writes that were synced. If the array has grown, the kernel can also crash
           at the next boot.{{ "{{" }} else if eq $labels.code "HF-BACKUP-LOCAL" }}The backups
@@ -1380,19 +1381,20 @@ spec:
           repeats the step every 15 s.{{ "{{" }} else if eq $labels.code "HF-UPGRADE-PENDING"
           }}The machines have different versions of Ceph installed, or some daemons
           still run an earlier version.{{ "{{" }} else if eq $labels.code "HF-VOLUME-CACHED"
-          }}This machine has mounted a CephFS volume with ceph-fuse, and another machine
-          has mounted it too, or Holdfast could not check that.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-OPEN" }}A mounted volume has an unsafe default of an older version:
-          every account can write to its root, or it is mounted without nosuid and
-          nodev.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS" }}The last search for
-          orphans found images, subvolumes, snapshots or volume records that no volume
-          needs, or whose creation or deletion was never finished.{{ "{{" }} else if eq $labels.code
-          "HF-VOLUME-OUTDATED" }}A volume was mounted by an earlier version. The process
-          that serves the mount still has that version''s unsafe settings.{{ "{{" }} else
-          if eq $labels.code "HF-VOLUME-WAITS" }}This machine has mounted a CephFS
-          volume, and another machine does not respond, or the metadata server reports
-          waiting requests. CephFS lets a machine cache the files that it uses, and
-          others must wait until it gives them back.{{ "{{" }} end }}'
+          }}This machine has mounted a CephFS volume with ceph-fuse and --page-cache,
+          and another machine has mounted it too, or Holdfast could not check that.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OPEN" }}A mounted volume has an unsafe
+          default of an older version: every account can write to its root, or it
+          is mounted without nosuid and nodev.{{ "{{" }} else if eq $labels.code "HF-VOLUME-ORPHANS"
+          }}The last search for orphans found images, subvolumes, snapshots or volume
+          records that no volume needs, or whose creation or deletion was never finished.{{ "{{" }}
+          else if eq $labels.code "HF-VOLUME-OUTDATED" }}A volume was mounted by an
+          earlier version. The process that serves the mount still has that version''s
+          unsafe settings.{{ "{{" }} else if eq $labels.code "HF-VOLUME-WAITS" }}This machine
+          has mounted a CephFS volume, and another machine does not respond, or the
+          metadata server reports waiting requests. CephFS lets a machine cache the
+          files that it uses, and others must wait until it gives them back.{{ "{{" }} end
+          }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity!~"info|HEALTH_ERR"})
         > 0
       for: 15m
