@@ -25,6 +25,8 @@ const (
 	RawFile = "disk.raw"
 	// IndexFile describes the files for the next backup. A restore does not need it.
 	IndexFile = "holdfast.index"
+	// LinksFile describes the symbolic links that restic before 0.16 changes. It exists only if the volume has any.
+	LinksFile = "holdfast.links"
 )
 
 // The values of Volume.Type.

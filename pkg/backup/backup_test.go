@@ -239,14 +239,14 @@ func TestTheStoredTagsAreRead(t *testing.T) {
 		"snapshots=hourly=24+daily=7 backups=daily=30 parameter.encrypted=true complete sample=ab:3:/data/a+b:c unknown " +
 		"target=usb target.repository=0a at=02:30 bandwidth=65536 exclude=%2Fa+b commands claim.request=1G claim.mode=ReadWriteOnce " +
 		"claim.label=example.org%2Fbackup%3Dyes claim.label=empty%3D " +
-		"files=2 size=3 empty flushed=4+5+e snapshot=s holes=6 links.special=7 links.changed=8")})
+		"files=2 size=3 empty flushed=4+5+e snapshot=s holes=6 links.special=7 links.changed=8 links.listed mirror=home")})
 	want := Backup{
 		Scheduled: true, samples: []sample{{"/data/a b:c", 3, "ab"}}, FileCount: new(int64(2)), FileBytes: new(storage.Bytes(3)), Empty: true,
-		snapshot: "s", traits: traits{6, 7, 8},
+		snapshot: "s", traits: traits{6, 7, 8, true},
 		Volume: Volume{
 			Cluster: "c", Name: "my data,1", Type: "rbd", Bytes: storage.MiB, Raw: true, Filesystem: "xfs",
 			Parameters: map[string]string{"encrypted": "true"}, Snapshots: retention.Rule{Hourly: 24, Daily: 7}, Backups: retention.Rule{Daily: 30},
-			Target: RuleTarget{"usb", "0a"}, Options: Options{150, []string{"/a b"}, 65536}, Commands: true,
+			Target: RuleTarget{"usb", "0a"}, Options: Options{150, []string{"/a b"}, 65536}, Commands: true, Mirror: "home",
 			Claim: Claim{"1G", []string{"ReadWriteOnce"}, map[string]string{"example.org/backup": "yes", "empty": ""}},
 		},
 	}

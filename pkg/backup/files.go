@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/restic"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pathid"
-	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 )
 
 func (s *saver) saveFiles(ctx context.Context) error {
@@ -45,6 +44,13 @@ func (s *saver) saveFiles(ctx context.Context) error {
 		from.Also, s.result.snapshot = []string{IndexFile}, s.Snapshot
 	}
 	found, scanErr := s.scanFiles(ctx, root, decider) // restic's report of unreadable files is more complete
+	if scanErr == nil && len(found.links) > 0 {
+		defer os.Remove(filepath.Join(dir, LinksFile))
+		if err := s.writeLinks(dir, found.links); err != nil {
+			return err
+		}
+		from.Also = append(from.Also, LinksFile)
+	}
 	if scanErr == nil {
 		scanErr = s.expect(root, found, version)
 	}
@@ -66,10 +72,9 @@ func (s *saver) saveFiles(ctx context.Context) error {
 func (s *saver) expect(root string, found scan, version restic.Version) (err error) {
 	r := &s.result
 	r.traits, r.FileCount, r.FileBytes = found.traits, new(int64(found.picks.seen)), &found.bytes
-	if !version.KeepsLinks() && found.traits.links > 0 {
-		r.traits.links, r.traits.lostLinks = 0, found.traits.links
-		s.warn("restic %s does not store %s exactly, such as %s (a target that is not UTF-8, or extended attributes): install restic 0.16 "+
-			"or later", version, plural.Count(int(found.traits.links), "symbolic link"), Printable(found.link))
+	r.traits.links, r.traits.listsLinks = int64(len(found.links)), len(found.links) > 0
+	if !version.KeepsLinks() { // versions that do not read LinksFile warn of these
+		r.traits.links, r.traits.lostLinks = 0, r.traits.links
 	}
 	r.samples, err = found.picks.sample(root, found.bytes)
 	s.expected = r.resultTags()
@@ -144,7 +149,7 @@ func FilesystemOf(dir string) string {
 // RestoreFiles restores a volume's files into DataDir below dir, where an empty volume should be mounted. The files are on disk when it
 // returns.
 func RestoreFiles(ctx context.Context, repo restic.Repository, b Backup, dir string) error {
-	if err := repo.Restore(ctx, b.ID, "/"+DataDir, dir); err != nil { // other paths would be outside of the volume
+	if err := b.Extract(ctx, repo, "/"+DataDir, dir); err != nil { // other paths would be outside of the volume
 		return err
 	}
 	return SyncFilesystem(filepath.Join(dir, DataDir))
@@ -192,7 +197,7 @@ func RestorePath(ctx context.Context, repo restic.Repository, b Backup, name, in
 	if err != nil {
 		return "", err
 	}
-	return result, Place(name, result, func(work string) error { return repo.Restore(ctx, b.ID, name, work) })
+	return result, Place(name, result, func(work string) error { return b.Extract(ctx, repo, name, work) })
 }
 
 // Place lets extract create an entry with its parents in a temporary directory, and moves the entry to the result of FreePlace. It creates

@@ -72,10 +72,9 @@ func TestFilesAreListedAndFound(t *testing.T) {
 }
 
 // The result depends on the installed restic. Either it is exact, or Holdfast says that it is not.
-func TestSparseFilesAndLinksComeBackOrAreReported(t *testing.T) {
+func TestSparseFilesComeBackOrAreReported(t *testing.T) {
 	repo, dir := newRepository(t), volumeWith(t, "sparse")
 	must(t, os.Truncate(filepath.Join(dir, DataDir, "sparse"), int64(32*storage.MiB)))
-	must(t, os.Symlink("\xff", filepath.Join(dir, DataDir, "link")))
 	saved := mustSave(t, repo, Request{Source: dir})
 	version, err := repo.Version(t.Context())
 	must(t, err)
@@ -84,10 +83,6 @@ func TestSparseFilesAndLinksComeBackOrAreReported(t *testing.T) {
 	must(t, syscall.Stat(filepath.Join(root, "sparse"), &stat))
 	if grown := stat.Blocks*512 > int64(8*storage.MiB); grown != strings.Contains(limits, "holes") {
 		t.Errorf("restic %s restores %d blocks, and the limits are %q", version, stat.Blocks, limits)
-	}
-	target, _ := os.Readlink(filepath.Join(root, "link"))
-	if changed := target != "\xff"; changed != strings.Contains(limits, "1 symbolic link") || changed != (len(saved.Warnings) == 1) {
-		t.Errorf("restic %s restores the link %q; the limits are %q, and the warnings %q", version, target, limits, saved.Warnings)
 	}
 }
 

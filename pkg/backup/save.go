@@ -2,8 +2,10 @@ package backup
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,15 +17,19 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/changes"
 )
 
-// host is the host name in all snapshots.
-const host = "holdfast"
+// host returns the host name in a volume's snapshots. `restic forget` applies its policy to each host, so volumes that never expire each
+// other's backups in Holdfast do not in restic. Holdfast itself goes only by the tags.
+func (v Volume) host() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{v.Cluster, v.Type, v.Name, v.Lineage}))
+	return fmt.Sprintf("holdfast-%s-%.6x", url.QueryEscape(v.Name), sum)
+}
 
 // Request describes the backup to save.
 type Request struct {
 	// Backup needs its Time, in the schedule's time zone, its Volume, and Scheduled.
 	Backup Backup
 	// Source is a block device for a raw volume, and otherwise a directory that has the volume's snapshot mounted at DataDir. The volume
-	// must not change. With a Snapshot, Save also creates IndexFile in the directory, and removes it.
+	// must not change. Save may create IndexFile and LinksFile in the directory, and removes them.
 	Source string
 	// Producer replaces Source, Snapshot and Changes. It may be nil.
 	Producer Producer
@@ -105,9 +111,10 @@ type saver struct {
 	// written are the snapshots of this run. The last one is the backup.
 	written []string
 	// expected are the tags of the result that these snapshots have already.
-	expected  []string
-	earlier   []Backup // of the volume
-	indexSize storage.Bytes
+	expected []string
+	earlier  []Backup // of the volume
+	// ownFiles has the sizes of IndexFile and LinksFile, which do not count as the volume's files.
+	ownFiles []storage.Bytes
 }
 
 // Save is a Batch of one volume.
@@ -150,11 +157,11 @@ func (s *saver) snapshot() string { return s.written[len(s.written)-1] }
 
 // write runs restic, and adds its figures to the result.
 func (s *saver) write(ctx context.Context, from restic.Source, total storage.Bytes) (restic.Summary, error) {
-	from.Host, from.Time, from.Limit = host, s.Backup.Time, s.Backup.Volume.Options.BandwidthLimit
+	from.Host, from.Time, from.Limit = s.Backup.Volume.host(), s.Backup.Time, s.Backup.Volume.Options.BandwidthLimit
 	from.Tags = slices.Concat([]string{tagPending}, s.Backup.tags(), s.expected)
 	summary, err := s.repo.Backup(ctx, from, func(p restic.Progress) { s.Progress(Progress{Saving, p.Bytes, max(total, p.TotalBytes)}) })
-	if slices.Contains(from.Also, IndexFile) { // the index is not one of the volume's files
-		summary.Files, summary.Bytes = max(0, summary.Files-1), max(0, summary.Bytes-s.indexSize)
+	for _, size := range s.ownFiles {
+		summary.Files, summary.Bytes = max(0, summary.Files-1), max(0, summary.Bytes-size)
 	}
 	if summary.Snapshot != "" {
 		s.written = append(s.written, summary.Snapshot)
@@ -193,8 +200,8 @@ func (s *saver) writeReceipt(ctx context.Context, c contents, tags []string) err
 	}
 	id := c.unfinished[i].ID // restic 0.14 has reported only its start
 	_, err := s.repo.Backup(ctx, restic.Source{
-		Name: "receipt.txt", Stream: strings.NewReader("Snapshot " + id + " is a complete backup.\n"), Host: host, Time: s.Backup.Time,
-		Tags: append([]string{tagReceipt, tag(receiptFor, id)}, tags...),
+		Name: "receipt.txt", Stream: strings.NewReader("Snapshot " + id + " is a complete backup.\n"), Host: s.Backup.Volume.host(),
+		Time: s.Backup.Time, Tags: append([]string{tagReceipt, tag(receiptFor, id)}, tags...),
 	}, func(restic.Progress) {})
 	return err
 }

@@ -5,12 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -27,7 +25,7 @@ type scan struct {
 	bytes     storage.Bytes
 	picks     picker
 	traits    traits
-	link      string // one of the links that traits counts
+	links     []link
 }
 
 // traits are the properties of a backup that not every version of restic preserves.
@@ -36,6 +34,8 @@ type traits struct {
 	// links counts the symbolic links that have extended attributes, or a target that is not UTF-8. lostLinks counts them instead if
 	// restic could not store them.
 	links, lostLinks int64
+	// listsLinks is set if LinksFile has them.
+	listsLinks bool
 }
 
 const (
@@ -61,8 +61,14 @@ func (s *saver) scanFiles(ctx context.Context, root string, j judge) (result sca
 			return err
 		case s.Backup.Volume.Options.excludes(name):
 			return map[bool]error{true: fs.SkipDir}[entry.IsDir()]
-		case entry.Type() == fs.ModeSymlink && isSpecialLink(file):
-			result.traits.links, result.link = result.traits.links+1, name
+		case entry.Type() == fs.ModeSymlink:
+			l, err := readLink(file, name)
+			if err != nil {
+				return err
+			}
+			if l.isSpecial() {
+				result.links = append(result.links, l)
+			}
 		case entry.Type().IsRegular():
 			var stat unix.Stat_t
 			if err := unix.Lstat(file, &stat); err != nil {
@@ -77,7 +83,8 @@ func (s *saver) scanFiles(ctx context.Context, root string, j judge) (result sca
 		return ctx.Err()
 	})
 	if j.index != nil {
-		s.indexSize, err = storage.Bytes(len(indexHeader)+result.picks.seen*indexEntrySize), cmp.Or(err, j.index.close())
+		s.ownFiles = append(s.ownFiles, storage.Bytes(len(indexHeader)+result.picks.seen*indexEntrySize))
+		err = cmp.Or(err, j.index.close())
 	}
 	return result, err
 }
@@ -98,13 +105,6 @@ func (r *scan) add(name string, stat *unix.Stat_t, v verdict) {
 		r.unchanged++
 		r.picks.offerSkipped(file)
 	}
-}
-
-func isSpecialLink(link string) bool {
-	target, _ := os.Readlink(link) // restic reports a failure
-	names := make([]byte, 1024)
-	n, _ := unix.Llistxattr(link, names)
-	return !utf8.ValidString(target) || strings.ReplaceAll(string(names[:max(n, 0)]), "security.selinux\x00", "") != ""
 }
 
 // restic compares each pattern with every path, so a volume with many files gets few patterns.
@@ -145,7 +145,7 @@ func (b Backup) RestoreSize(installed restic.Version) storage.Bytes {
 }
 
 // BucketLimits describes what no backup of a bucket has.
-const BucketLimits = "older versions of objects, ACLs and the retention periods of Object Lock are left out of a bucket's backups"
+const BucketLimits = "older versions of objects, ACLs and the retention periods of single objects are left out of a bucket's backups"
 
 // Limits describes what a restore with this version of restic does not bring back as it was.
 func (b Backup) Limits(installed restic.Version) (list []string) {
@@ -157,11 +157,11 @@ func (b Backup) Limits(installed restic.Version) (list []string) {
 		list = append(list, fmt.Sprintf("restic %s restores the holes of sparse files as zeros, which needs %s more space; "+
 			"restic 0.15 and later restore them as holes", installed, t.holes))
 	}
-	if t := b.traits; t.links > 0 && !installed.KeepsLinks() {
+	if t := b.traits; t.links > 0 && !t.listsLinks && !installed.KeepsLinks() {
 		list = append(list, fmt.Sprintf("restic %s does not restore %s exactly (%s); restic 0.16 and later do",
 			installed, plural.Count(int(t.links), "symbolic link"), changed))
 	}
-	if t := b.traits; t.lostLinks > 0 {
+	if t := b.traits; t.lostLinks > 0 && !t.listsLinks {
 		list = append(list, fmt.Sprintf("the restic that made this backup did not store %s exactly (%s); restic 0.16 and later do",
 			plural.Count(int(t.lostLinks), "symbolic link"), changed))
 	}

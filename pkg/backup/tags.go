@@ -26,6 +26,7 @@ const (
 	tagRaw       = "raw"
 	tagEmpty     = "empty"
 	tagCommands  = "commands"
+	tagLinks     = "links.listed"
 	// receiptFor names the tag that has the ID of a receipt's snapshot.
 	receiptFor = "for"
 )
@@ -70,6 +71,7 @@ func (b Backup) tags() []string {
 		tags.add(true, tag("exclude", pattern))
 	}
 	tags.add(v.Commands, tagCommands)
+	tags.add(v.Mirror != "", tag("mirror", v.Mirror))
 	tags.add(v.Claim.Request != "", tag("claim.request", v.Claim.Request))
 	for _, mode := range v.Claim.AccessModes {
 		tags.add(true, tag("claim.mode", mode))
@@ -92,6 +94,7 @@ func (b Backup) resultTags() []string {
 	tags.add(b.traits.holes > 0, numberTag("holes", b.traits.holes))
 	tags.add(b.traits.links > 0, numberTag("links.special", b.traits.links))
 	tags.add(b.traits.lostLinks > 0, numberTag("links.changed", b.traits.lostLinks))
+	tags.add(b.traits.listsLinks, tagLinks)
 	for _, s := range b.samples {
 		tags.add(true, s.tag())
 	}
@@ -136,6 +139,8 @@ func (b *Backup) readTag(name, value string) {
 		b.traits.links = number[int64](value)
 	case "links.changed":
 		b.traits.lostLinks = number[int64](value)
+	case tagLinks:
+		b.traits.listsLinks = true
 	case "sample":
 		b.samples = append(b.samples, parseSample(value))
 	}
@@ -145,7 +150,7 @@ func (b *Backup) readTag(name, value string) {
 func (v *Volume) readTag(name, value string) {
 	texts := map[string]*string{
 		"volume": &v.Name, "type": &v.Type, "cluster": &v.Cluster, "lineage": &v.Lineage, "fs": &v.Filesystem, "target": &v.Target.Name,
-		"target.repository": &v.Target.Repository, "claim.request": &v.Claim.Request,
+		"target.repository": &v.Target.Repository, "claim.request": &v.Claim.Request, "mirror": &v.Mirror,
 	}
 	if field := texts[name]; field != nil {
 		*field = value

@@ -67,5 +67,5 @@ func (b Backup) extract(ctx context.Context, e Entry, into string) error {
 	if b.Backup.Volume.Raw {
 		into = filepath.Join(into, backup.DataDir)
 	}
-	return b.Repository.Restore(ctx, b.Backup.ID, path.Join(b.Backup.Root(), e.Path), into)
+	return b.Backup.Extract(ctx, b.Repository, path.Join(b.Backup.Root(), e.Path), into)
 }

@@ -187,7 +187,7 @@ func (x temporaries) removeMountPoint(ctx context.Context, m mountPoint) error {
 	if err := os.Remove(m.path()); err != nil && !errors.Is(err, fs.ErrNotExist) { // never recursively: it may be a volume
 		return err
 	}
-	for _, name := range []string{backup.IndexFile, bucket.ListFile, bucket.SettingsFile} { // only a killed backup leaves them
+	for _, name := range []string{backup.IndexFile, backup.LinksFile, bucket.ListFile, bucket.SettingsFile} { // a killed backup leaves them
 		_ = os.Remove(filepath.Join(m.dir, name))
 	}
 	return os.Remove(m.dir)
