@@ -564,24 +564,24 @@ groups:
         That volume becomes the copy, and keeps its content in a snapshot. To keep
         it instead, run `holdfast mirror promote NAME --force` there, and unmount
         the other one. On Kubernetes, stop its pods, or keep it with a VolumeRestore
-        that has spec.fromMirror.force.{{ else if eq $labels.code "HF-MIRROR-LOCKED"
-        }}Run `holdfast mirror set PEER --send-keys` in the other cluster, or `holdfast
-        mirror unlock --all` in this one. This cluster''s administrators can then
-        read the volume. On Kubernetes, set spec.passphraseSecretName of the MirrorPeer.{{
-        else if eq $labels.code "HF-MIRROR-RELEASED" }}Run `holdfast mirror promote
-        NAME` in the cluster that should use the volume. With --no-settings, it discards
-        them.{{ end }}'
+        that has spec.fromMirror.force, and then scale them to zero and back.{{ else
+        if eq $labels.code "HF-MIRROR-LOCKED" }}Run `holdfast mirror set PEER --send-keys`
+        in the other cluster, or `holdfast mirror unlock --all` in this one. This
+        cluster''s administrators can then read the volume. On Kubernetes, set spec.passphraseSecretName
+        of the MirrorPeer.{{ else if eq $labels.code "HF-MIRROR-RELEASED" }}Run `holdfast
+        mirror promote NAME` in the cluster that should use the volume. With --no-settings,
+        it discards them.{{ end }}'
       impact: '{{ if eq $labels.code "HF-MIRROR-FAILED" }}The newest complete copy
         is unchanged. If the primary''s cluster is lost, the changes since the newest
         complete copy are lost with it.{{ else if eq $labels.code "HF-MIRROR-LATE"
         }}If the primary''s cluster is lost, the changes since the newest complete
         copy are lost with it.{{ else if eq $labels.code "HF-MIRROR-DIVERGED" }}Nothing
-        is mirrored, and each cluster lacks the other''s writes. On machines, the
-        replaced volume is unmounted and unshared.{{ else if eq $labels.code "HF-MIRROR-LOCKED"
-        }}If that cluster is lost together with its passphrase, the copy is useless.{{
-        else if eq $labels.code "HF-MIRROR-RELEASED" }}Its mounts and its share may
-        be stopped. After a promotion, it may also lack its snapshots and backups.{{
-        end }}'
+        is mirrored, and each cluster lacks the other''s writes. The replaced volume
+        is unmounted and unshared, or on Kubernetes fenced, so that its pods get errors.{{
+        else if eq $labels.code "HF-MIRROR-LOCKED" }}If that cluster is lost together
+        with its passphrase, the copy is useless.{{ else if eq $labels.code "HF-MIRROR-RELEASED"
+        }}Its mounts and its share may be stopped. After a promotion, it may also
+        lack its snapshots and backups.{{ end }}'
       runbook_url: '{{ if eq $labels.code "HF-MIRROR-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-failed{{
         else if eq $labels.code "HF-MIRROR-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-late{{
         else if eq $labels.code "HF-MIRROR-DIVERGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-diverged{{

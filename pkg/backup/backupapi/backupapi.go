@@ -196,7 +196,7 @@ type RestoreRequest struct {
 	Into   string `json:"into,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
 	// Owner replaces the owner of a bucket with an existing user. NewKeys restores a user without its keys. BucketRules confirms a public
-	// policy and lifecycle rules.
+	// policy, lifecycle rules and a default retention.
 	Owner       string `json:"owner,omitempty"`
 	NewKeys     bool   `json:"new_keys,omitempty"`
 	BucketRules bool   `json:"bucket_rules,omitempty"`
@@ -235,7 +235,7 @@ type RestoredBucket struct {
 	Owner     string   `json:"owner,omitempty"`
 	IsNewUser bool     `json:"new_user,omitempty"`
 	Keys      []string `json:"keys,omitempty"`
-	// Rules has the public "policy" and the "lifecycle" rules of the backup, which need RestoreRequest.BucketRules.
+	// Rules has the public "policy", the "lifecycle" rules and the retention in "object-lock", which need RestoreRequest.BucketRules.
 	Rules map[string]string `json:"rules,omitempty"`
 }
 

@@ -33,6 +33,7 @@ type Objects interface {
 	Head(ctx context.Context, key string) (s3.Object, error)
 	Get(ctx context.Context, key string) (s3.Object, io.ReadCloser, error)
 	Add(ctx context.Context, o s3.Object, data io.Reader) error
+	AbortLeftUploads(ctx context.Context) error
 }
 
 // record is an object in a backup. Modified is exactly its file's time.

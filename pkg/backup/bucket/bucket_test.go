@@ -98,6 +98,8 @@ func (m *memory) Add(_ context.Context, o s3.Object, data io.Reader) error {
 	return err
 }
 
+func (*memory) AbortLeftUploads(context.Context) error { return nil }
+
 type bed struct {
 	*memory
 

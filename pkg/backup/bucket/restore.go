@@ -92,8 +92,12 @@ type restorer struct {
 	onProgress func(backup.Progress)
 }
 
-// Restore writes the objects, once. It leaves those that exist unchanged, and counts them.
+// Restore writes the objects, once. It leaves those that exist unchanged, and counts them. No other restore may write to the bucket
+// meanwhile.
 func (s *Selection) Restore(ctx context.Context, to Objects, progress func(backup.Progress)) (existing int64, err error) {
+	if err := to.AbortLeftUploads(ctx); err != nil {
+		return 0, err
+	}
 	r := &restorer{Selection: s, to: to, onProgress: progress}
 	r.uploads, ctx = errgroup.WithContext(ctx)
 	r.uploads.SetLimit(workers)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
-	"errors"
 	"io"
 	"regexp"
 	"slices"
@@ -80,14 +79,15 @@ func QuotaOf(parameters map[string]string) (q s3.Quota) {
 	return q
 }
 
+// restorable returns the settings that a bucket gets after its objects, in their order. The policy is last, because it can deny the others.
 func restorable() []s3.Setting {
-	return []s3.Setting{s3.Versioning, s3.CORS, s3.BucketTags, s3.Policy, s3.Lifecycle}
+	return []s3.Setting{s3.Versioning, s3.CORS, s3.BucketTags, s3.ObjectLock, s3.Lifecycle, s3.PublicAccessBlock, s3.Policy}
 }
 
 // ReadSettings returns a bucket's settings, without its owner.
 func ReadSettings(ctx context.Context, c s3.Client) (Settings, error) {
 	s := Settings{Bucket: c.Bucket, Documents: map[s3.Setting]string{}}
-	for _, name := range append(restorable(), s3.ObjectLock) {
+	for _, name := range append(restorable(), s3.Encryption) {
 		document, err := c.Setting(ctx, name)
 		if err != nil {
 			return s, err
@@ -113,8 +113,8 @@ func LoadSettings(ctx context.Context, repo restic.Repository, id string) (s Set
 	return s, err
 }
 
-// Held returns the settings that need a confirmation, because they publish or delete objects. They may have been withdrawn since the
-// backup.
+// Held returns the settings that need a confirmation, because they publish, delete or lock objects. They may have been withdrawn since
+// the backup.
 func (s Settings) Held() (names []s3.Setting) {
 	if policy := s.Documents[s3.Policy]; policy != "" && isPublic(policy) {
 		names = append(names, s3.Policy)
@@ -122,8 +122,13 @@ func (s Settings) Held() (names []s3.Setting) {
 	if s.Documents[s3.Lifecycle] != "" {
 		names = append(names, s3.Lifecycle)
 	}
+	if hasRetention(s.Documents[s3.ObjectLock]) {
+		names = append(names, s3.ObjectLock)
+	}
 	return names
 }
+
+func hasRetention(objectLock string) bool { return strings.Contains(objectLock, "DefaultRetention") }
 
 // HeldDocuments returns the texts of Held, by their names.
 func (s Settings) HeldDocuments(bucket string) map[string]string {
@@ -138,7 +143,9 @@ func (s Settings) HeldDocuments(bucket string) map[string]string {
 func (s Settings) DescribeHeld() string {
 	var parts []string
 	for _, name := range s.Held() {
-		parts = append(parts, map[s3.Setting]string{s3.Policy: "a public policy", s3.Lifecycle: "lifecycle rules"}[name])
+		parts = append(parts, map[s3.Setting]string{
+			s3.Policy: "a public policy", s3.Lifecycle: "lifecycle rules", s3.ObjectLock: "a default retention",
+		}[name])
 	}
 	return strings.Join(parts, " and ")
 }
@@ -187,20 +194,4 @@ func (s Settings) documentFor(bucket string, name s3.Setting) string {
 	}
 	resource := regexp.MustCompile(`(arn:aws:s3:[^:"]*:[^:"]*:)` + regexp.QuoteMeta(strings.ToValidUTF8(s.Bucket, "")) + `(["/]|\\/)`)
 	return resource.ReplaceAllString(s.Documents[name], "${1}"+bucket+"${2}")
-}
-
-// Apply gives a bucket the settings that it lacks. It leaves out those of Held unless they are confirmed.
-func (s Settings) Apply(ctx context.Context, c s3.Client, isConfirmed bool) (err error) {
-	for _, name := range restorable() {
-		document := s.documentFor(c.Bucket, name)
-		if document == "" || !isConfirmed && slices.Contains(s.Held(), name) {
-			continue
-		}
-		present, failed := c.Setting(ctx, name)
-		if failed == nil && present == "" {
-			failed = c.SetSetting(ctx, name, document)
-		}
-		err = errors.Join(err, failed)
-	}
-	return err
 }

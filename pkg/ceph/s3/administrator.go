@@ -38,8 +38,8 @@ func (t Tool) MakeAdministrator(ctx context.Context) (Key, error) {
 	return keys[0].key(), nil
 }
 
-// LetAdministratorRead lets the admin user read all objects. A bucket's owner cannot read those that other users have stored in it. The
-// admin user gains nothing that it could not do with those users' keys, which it can look up.
+// LetAdministratorRead lets the admin user read all objects, and override policies. A bucket's owner cannot read those that other
+// users have stored in it. The admin user gains nothing that it could not do with the users' keys, which it can look up.
 func (t Tool) LetAdministratorRead(ctx context.Context) error {
 	if _, err := t.Run(ctx, "user", "modify", "--uid", Administrator, "--admin"); err != nil {
 		return fmt.Errorf("let the gateway's administrator read the buckets: %w", err)

@@ -3,8 +3,10 @@ package s3
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
 // Bucket is an S3 bucket.
@@ -26,6 +29,8 @@ type Bucket struct {
 	Objects int64
 	Quota   Quota
 	Created time.Time
+	// IsDamaged is set if the gateway cannot read the bucket's index. Bytes, Objects and Quota are then unknown.
+	IsDamaged bool
 }
 
 func bucketOf(b admin.Bucket) Bucket {
@@ -46,31 +51,92 @@ func bucketOf(b admin.Bucket) Bucket {
 
 // Buckets returns a user's buckets with their usage, or those of all users if user is "".
 func (s *Store) Buckets(ctx context.Context, user string) ([]Bucket, error) {
-	var list []admin.Bucket
-	var err error
-	if user == "" {
-		list, err = s.api.ListBucketsWithStat(ctx)
-	} else {
-		list, err = s.api.ListUsersBucketsWithStat(ctx, user)
-	}
+	names, list, err := s.listBuckets(ctx, user)
 	if err != nil {
 		return nil, s.wrapError("list the buckets", err)
 	}
-	buckets := make([]Bucket, 0, len(list))
+	buckets, isListed := make([]Bucket, 0, len(list)), map[string]bool{}
 	for _, b := range list {
-		buckets = append(buckets, bucketOf(b))
+		buckets, isListed[b.Bucket], isListed[b.Tenant+"/"+b.Bucket] = append(buckets, bucketOf(b)), true, true
+	}
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return isListed[name] }) {
+		switch b, err := s.Bucket(ctx, name); {
+		case err == nil:
+			buckets = append(buckets, b)
+		case !errors.Is(err, fault.NotFound):
+			return nil, err
+		}
 	}
 	slices.SortFunc(buckets, func(a, b Bucket) int { return cmp.Compare(a.Name, b.Name) })
 	return buckets, nil
 }
 
-// Bucket returns one bucket.
+// listBuckets also returns the names, because the gateway silently leaves out a bucket whose usage it cannot read.
+func (s *Store) listBuckets(ctx context.Context, user string) (names []string, list []admin.Bucket, err error) {
+	if user == "" {
+		if names, err = s.api.ListBuckets(ctx); err == nil {
+			list, err = s.api.ListBucketsWithStat(ctx)
+		}
+	} else if names, err = s.api.ListUsersBuckets(ctx, user); err == nil {
+		list, err = s.api.ListUsersBucketsWithStat(ctx, user)
+	}
+	return names, list, err //nolint:wrapcheck // the caller adds context
+}
+
+// Bucket returns one bucket, also if it is damaged.
 func (s *Store) Bucket(ctx context.Context, name string) (Bucket, error) {
 	b, err := s.api.GetBucketInfo(ctx, admin.Bucket{Bucket: name})
+	if lacksUsage(err) {
+		var damaged Bucket
+		if damaged, err = s.bucketWithoutIndex(ctx, name); err == nil {
+			b, err = s.api.GetBucketInfo(ctx, admin.Bucket{Bucket: name}) // its creation or resharding may have been in progress
+			if lacksUsage(err) {
+				return damaged, nil
+			}
+		}
+	}
 	if err != nil {
 		return Bucket{}, s.wrapError("look up bucket "+name, err)
 	}
 	return bucketOf(b), nil
+}
+
+// lacksUsage recognises the responses for a bucket without an index. The gateway sends its status before it reads the index, so the
+// usual response is a success without a body.
+func lacksUsage(err error) bool {
+	_, isUnreadable := errors.AsType[*json.SyntaxError](err)
+	return isUnreadable || errors.Is(err, admin.ErrNoSuchKey)
+}
+
+// bucketWithoutIndex describes a damaged bucket by its metadata.
+func (s *Store) bucketWithoutIndex(ctx context.Context, name string) (Bucket, error) {
+	var entry struct {
+		Data struct {
+			Owner  string `json:"owner"`
+			Bucket struct {
+				ID     string `json:"bucket_id"`
+				Marker string `json:"marker"`
+			} `json:"bucket"`
+		} `json:"data"`
+	}
+	read := call{method: http.MethodGet, object: "metadata/bucket", query: url.Values{"key": {name}, "format": {"json"}}}
+	err := s.Client("admin").send(ctx, read, func(body []byte, _ http.Header) error { return json.Unmarshal(body, &entry) })
+	return Bucket{Name: name, ID: entry.Data.Bucket.ID, Lineage: entry.Data.Bucket.Marker, Owner: entry.Data.Owner, IsDamaged: true}, err
+}
+
+// RequireIntact returns an error that names the damaged buckets.
+func RequireIntact(list ...Bucket) error {
+	var names []string
+	for _, b := range list {
+		if b.IsDamaged {
+			names = append(names, b.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fault.New(fault.Precondition, "the gateway cannot read the index of bucket %s: `holdfast explain %s` has the next step",
+		strings.Join(names, ", "), codes.BucketDamaged)
 }
 
 // bucketName matches the names that all S3 implementations accept.

@@ -30,7 +30,7 @@ type Object struct {
 
 // These match the keys that the gateway does not encode. XML cannot represent all of their characters.
 var (
-	markers    = regexp.MustCompile(`<(Next)?Marker>[^<]*</(Next)?Marker>`)
+	markers    = regexp.MustCompile(`<(Next)?(Key)?Marker>[^<]*</(Next)?(Key)?Marker>`)
 	keyElement = regexp.MustCompile(`<Key>[^<]*</Key>`)
 )
 

@@ -8,12 +8,14 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/aws/smithy-go/encoding/httpbinding"
 
@@ -27,6 +29,8 @@ type Client struct {
 
 	store *Store
 	key   Key
+	// mayOverride repeats a request that was denied, as the administrator.
+	mayOverride bool
 }
 
 // AsOwner returns a client that uses a key of a user, to whom its bucket and its objects then belong.
@@ -40,11 +44,20 @@ func (s *Store) AsOwner(ctx context.Context, owner, bucket string) (Client, erro
 			"user %s has no key, which is needed to create or change a bucket: `holdfast bucket user rotate %s` creates one", owner,
 			shell.Quote(owner))
 	}
-	return Client{bucket, s, user.Keys[0]}, nil
+	return Client{Bucket: bucket, store: s, key: user.Keys[0]}, nil
+}
+
+// OverridingPolicy returns a client that acts as the administrator wherever the bucket's policy denies its own key a request. That needs
+// Tool.LetAdministratorRead. The bucket's owner has full control of an object that is written in this way.
+func (c Client) OverridingPolicy() Client {
+	c.mayOverride = true
+	return c
 }
 
 // Client returns a client that uses the key of the store's Access.
-func (s *Store) Client(bucket string) Client { return Client{bucket, s, s.access.Key} }
+func (s *Store) Client(bucket string) Client {
+	return Client{Bucket: bucket, store: s, key: s.access.Key}
+}
 
 // call is an S3 request. Without an object, it concerns the bucket.
 type call struct {
@@ -57,8 +70,55 @@ type call struct {
 	length int64
 }
 
+// maxRepeated is the size up to which a stream is kept in memory, so that its request can be repeated.
+const maxRepeated = 1 << 20
+
 // open returns a response that reports success. The caller must close its body.
 func (c Client) open(ctx context.Context, q call) (*http.Response, error) {
+	if c.mayOverride && q.length > 0 && q.length <= maxRepeated {
+		q.document = make([]byte, q.length)
+		if _, err := io.ReadFull(q.stream, q.document); err != nil {
+			return nil, fmt.Errorf("read its data: %w", err)
+		}
+		q.length = 0
+	}
+	stream := &loan{data: q.stream}
+	first := q
+	first.stream = stream
+	response, err := c.attempt(ctx, first)
+	if stream.end() || !c.mayOverride || !errors.Is(err, fault.Denied) {
+		return response, err
+	}
+	if q.object != "" && (q.method == http.MethodPut || q.method == http.MethodPost) && !q.query.Has("uploadId") {
+		header := http.Header{"X-Amz-Acl": {"bucket-owner-full-control"}}
+		maps.Copy(header, q.header)
+		q.header = header
+	}
+	return c.store.Client(c.Bucket).open(ctx, q)
+}
+
+// loan takes a reader back from the HTTP client, which may still be reading after an early refusal.
+type loan struct {
+	mu      sync.Mutex
+	data    io.Reader
+	wasRead bool
+}
+
+func (l *loan) Read(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.wasRead = true
+	return l.data.Read(p) //nolint:wrapcheck // io.EOF must stay itself
+}
+
+func (l *loan) end() (wasRead bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.data = http.NoBody
+	return l.wasRead
+}
+
+func (c Client) attempt(ctx context.Context, q call) (*http.Response, error) {
 	address := c.store.access.Endpoint + "/" + c.Bucket
 	if q.object != "" {
 		address += "/" + httpbinding.EscapePath(q.object, false)
@@ -76,6 +136,10 @@ func (c Client) open(ctx context.Context, q call) (*http.Response, error) {
 	if q.length > 0 {
 		request.Body, request.GetBody, request.ContentLength = io.NopCloser(q.stream), nil, q.length
 		err = c.key.sign(request, "UNSIGNED-PAYLOAD")
+		if c.mayOverride { // after a refusal, net/http leaves the stream unread only if it closes the connection
+			request.Header.Set("Expect", "100-continue")
+			request.Close = true
+		}
 	} else {
 		err = c.key.Sign(request, sha256.Sum256(q.document))
 	}

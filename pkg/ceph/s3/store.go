@@ -17,6 +17,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -111,6 +112,8 @@ type Store struct {
 	access Access
 	http   *http.Client
 	api    *admin.API
+	// versioning has that Setting of each bucket to which Client.Add has written.
+	versioning sync.Map
 }
 
 const readTimeout = 30 * time.Second
@@ -138,7 +141,8 @@ func Open(a Access) (*Store, error) {
 	}
 	transport := &http.Transport{
 		DialContext: dial, TLSHandshakeTimeout: 5 * time.Second, MaxIdleConnsPerHost: 16, IdleConnTimeout: 30 * time.Second,
-		DisableCompression: true, // it would unpack an object with Content-Encoding: gzip
+		ExpectContinueTimeout: readTimeout,
+		DisableCompression:    true, // it would unpack an object with Content-Encoding: gzip
 	}
 	if len(a.CA) > 0 {
 		pool := x509.NewCertPool()

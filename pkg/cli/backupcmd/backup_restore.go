@@ -73,7 +73,7 @@ func backupRestore() *cobra.Command {
 	flags.StringToStringVar(&o.Parameters, "parameter", nil, "replace a StorageClass parameter of the backup, NAME=VALUE; can be repeated")
 	flags.StringVar(&o.Owner, "owner", "", "give a bucket to this existing `USER`")
 	flags.BoolVar(&o.NewKeys, "new-keys", false, "restore a bucket's owner without its old keys")
-	flags.BoolVar(&o.BucketRules, "bucket-rules", false, "also restore a bucket's public policy and lifecycle rules")
+	flags.BoolVar(&o.BucketRules, "bucket-rules", false, "also restore a bucket's public policy, lifecycle rules and default retention")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "only show which backups would be restored, and check that they have the path")
 	sharecmd.AddDisableServersFlag(cmd)
 	addTypeFlag(cmd)

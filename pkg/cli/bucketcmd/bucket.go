@@ -2,8 +2,8 @@
 package bucketcmd
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -56,12 +56,14 @@ type bucketOutput struct {
 	QuotaObjects int64      `json:"quota_objects,omitempty"`
 	Created      *time.Time `json:"created,omitempty"`
 	URL          string     `json:"url"`
+	// Damaged is set if the bucket's index cannot be read. Its usage and quota are then unknown.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 func bucketOutputOf(store *s3.Store, b s3.Bucket) bucketOutput {
 	out := bucketOutput{
 		Name: b.Name, Owner: b.Owner, Objects: b.Objects, Bytes: int64(b.Bytes), QuotaBytes: int64(b.Quota.Bytes), QuotaObjects: b.Quota.Objects,
-		URL: store.Endpoint() + "/" + b.Name,
+		URL: store.Endpoint() + "/" + b.Name, Damaged: b.IsDamaged,
 	}
 	if !b.Created.IsZero() {
 		out.Created = &b.Created
@@ -172,7 +174,14 @@ func bucketList() *cobra.Command {
 				out, table := []bucketOutput{}, &console.Table{Header: []string{"NAME", "USER", "OBJECTS", "STORED", "QUOTA"}}
 				for _, b := range list {
 					out = append(out, bucketOutputOf(store, b))
-					table.Rows = append(table.Rows, []string{b.Name, b.Owner, strconv.FormatInt(b.Objects, 10), b.Bytes.String(), quotaText(b.Quota)})
+					row := []string{b.Name, b.Owner, strconv.FormatInt(b.Objects, 10), b.Bytes.String(), quotaText(b.Quota)}
+					if b.IsDamaged {
+						row = []string{b.Name, b.Owner, "damaged", "unknown", "unknown"}
+					}
+					table.Rows = append(table.Rows, row)
+				}
+				if damage := s3.RequireIntact(list...); damage != nil {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", damage)
 				}
 				return console.Emit(cmd, out, table, nil)
 			})
@@ -189,7 +198,7 @@ func bucketShow() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return WithStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				b, err := store.Bucket(ctx, args[0])
-				if err != nil {
+				if err = cmp.Or(err, s3.RequireIntact(b)); err != nil {
 					return err
 				}
 				return console.Emit(cmd, bucketOutputOf(store, b), nil, func(w io.Writer) {
@@ -216,7 +225,7 @@ func bucketSet() *cobra.Command {
 			}
 			return WithStore(cmd, func(ctx context.Context, store *s3.Store) error {
 				b, err := store.Bucket(ctx, args[0])
-				if err != nil {
+				if err = cmp.Or(err, s3.RequireIntact(b)); err != nil {
 					return err
 				}
 				if versions {
@@ -239,46 +248,5 @@ func bucketSet() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&versions, "versions", false, "enable versioning: keep earlier versions of objects from now on")
 	quota.add(cmd, "the bucket")
-	return cmd
-}
-
-func bucketDelete() *cobra.Command {
-	var consent console.DestroyConsent
-	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a bucket", Args: cobra.ExactArgs(1),
-		Example: "  holdfast bucket delete holidays",
-		Long: "An empty bucket is deleted at once. If the bucket contains objects, the command shows what would be destroyed and asks for " +
-			"its name. In a script, confirm with the --token that --dry-run prints.",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return WithStore(cmd, func(ctx context.Context, store *s3.Store) error {
-				b, err := store.Bucket(ctx, args[0])
-				if err != nil {
-					return err
-				}
-				what := fmt.Sprintf("bucket %q with %d objects (%s)", b.Name, b.Objects, b.Bytes)
-				if b.Objects == 0 {
-					what = fmt.Sprintf("bucket %q with earlier versions of objects, or unfinished uploads", b.Name)
-				}
-				it := console.DestroyTarget{What: what, PromptText: b.Name, Token: b.ID}
-				if console.IsDryRun(cmd) {
-					fmt.Fprintf(cmd.OutOrStdout(), "- bucket %s (objects: %d, %s)\n", b.Name, b.Objects, b.Bytes)
-					fmt.Fprintln(cmd.ErrOrStderr(), "nothing was done; an empty bucket needs no token")
-					it.What = fmt.Sprintf("bucket %q and everything in it", b.Name) // only a deletion reveals unfinished uploads
-					it.PrintNextStep(cmd)
-					return nil
-				}
-				err = store.DeleteBucket(ctx, b.Name, false)
-				if !errors.Is(err, fault.Precondition) {
-					return err
-				}
-				if err := consent.Confirm(cmd, it); err != nil {
-					return err
-				}
-				return store.DeleteBucket(ctx, b.Name, true)
-			})
-		},
-	}
-	consent.AddFlags(cmd)
-	console.AddDryRunFlag(cmd)
 	return cmd
 }

@@ -38,7 +38,10 @@ func dataTexts() map[Code]Text {
 			Meaning:  "The index of a bucket cannot be read, for example because one of its shards is lost.",
 			Impact:   "The bucket cannot be listed or backed up. Its objects may still be readable by their names.",
 			Diagnose: "`holdfast bucket list` names the bucket.",
-			Fix:      "Restore the bucket from a backup under another name.",
+			Fix: "Run `holdfast backup restore NAME --as NEW`, and point the clients to the new bucket. Copy the objects that are newer than " +
+				"the backup by their keys. Ceph cannot delete the damaged bucket until it has all shards, which are the objects .dir.ID.0, " +
+				".dir.ID.1 and so on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index create .dir.ID.N`, and run " +
+				"`holdfast bucket delete NAME` at once, because the bucket then looks intact without that shard's objects. Their space is not freed.",
 		},
 		DataDamaged: {
 			Meaning:  "A scrub found copies that differ, or objects without any copy.",

@@ -71,7 +71,7 @@ type Request struct {
 	// MayBePlaceholder is true if the claim has no backup yet, and neither a restore nor the user has confirmed its content.
 	MayBePlaceholder bool `json:"mayBePlaceholder,omitempty"`
 	Dense            bool `json:"dense,omitempty"` // see backup.RestoreDevice
-	// BucketAccess names the Secret and the ConfigMap of a bucket. BucketRules confirms its public policy and lifecycle rules.
+	// BucketAccess names the Secret and the ConfigMap of a bucket. BucketRules confirms the settings of bucket.Settings.Held.
 	BucketAccess string `json:"bucketAccess,omitempty"`
 	BucketRules  bool   `json:"bucketRules,omitempty"`
 }

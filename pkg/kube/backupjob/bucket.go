@@ -86,6 +86,9 @@ func (j *job) restoreBucket(ctx context.Context, b backup.Backup) error {
 	}
 	defer selection.Close()
 	return j.withBucket(func(client s3.Client) error {
+		if err := settings.Prepare(ctx, client); err != nil {
+			return err
+		}
 		existing, err := selection.Restore(ctx, client, j.logProgress)
 		if err != nil {
 			return err
@@ -98,7 +101,8 @@ func (j *job) restoreBucket(ctx context.Context, b backup.Backup) error {
 		if held := settings.DescribeHeld(); held != "" && !j.BucketRules {
 			changes = append(changes, fmt.Sprintf("the bucket had %s, which only spec.claim.bucketRules restores", held))
 		}
-		j.report.Message = strings.Join(changes, "; ")
-		return settings.Apply(ctx, client, j.BucketRules)
+		omitted, err := settings.Apply(ctx, client, j.BucketRules)
+		j.report.Message = strings.Join(append(changes, omitted...), "; ")
+		return err
 	})
 }

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
@@ -76,7 +79,7 @@ func (m *machine) checkBucketRules(request backupapi.ProtectRequest, snapshots r
 
 // storeBucket sends a bucket to a batch. The backup has the time of its start, so no object is older than that suggests.
 func (x saver) storeBucket(ctx context.Context, batch *backup.Batch, one *turn, b s3.Bucket, request backup.Request) error {
-	if err := x.Gateway().AllowBackups(ctx); err != nil {
+	if err := cmp.Or(s3.RequireIntact(b), x.Gateway().AllowBackups(ctx)); err != nil {
 		return err
 	}
 	request.Backup.Time = one.volume.local(x.Now()).Truncate(time.Second)
@@ -131,4 +134,19 @@ func BucketsWithoutBackup(all []s3.Bucket, rows []statusapi.Protected) (names []
 		}
 	}
 	return names
+}
+
+// BucketChecks reports the damaged buckets.
+func BucketChecks(all []s3.Bucket, command func(words ...string) string) []health.Check {
+	problems := health.Problems{}
+	for _, b := range all {
+		if b.IsDamaged {
+			problems.Add(codes.BucketDamaged, "bucket "+b.Name, "the gateway cannot read the index of bucket %s, whose ID is %s", b.Name, b.ID)
+		}
+	}
+	checks := problems.Checks()
+	for i := range checks {
+		checks[i].Action = command("explain", checks[i].Code)
+	}
+	return checks
 }

@@ -97,6 +97,8 @@ func (r *bucketRestore) run(ctx context.Context, name string) (err error) {
 	case !exists && isPart && name == from.Volume.Name: // a later restore of everything would skip the bucket
 		return fault.Advise(fault.New(fault.Precondition, "bucket %s does not exist: restore all of it, or the part under another name", name),
 			"other-name", " with --as")
+	case r.bucket.IsDamaged:
+		return s3.RequireIntact(r.bucket)
 	case !exists || isResumed && (!isPart || r.request.Path == r.state.Restoring.Path):
 		return r.create(ctx)
 	case r.request.Path != "" && r.request.As == "":
@@ -162,9 +164,10 @@ func (r *bucketRestore) withSelection(ctx context.Context, work func(context.Con
 	return work(ctx, selection)
 }
 
-// asOwner returns a client whose objects belong to the bucket's owner.
+// asOwner returns a client whose objects belong to the bucket's owner. Like a backup, it is not bound by the bucket's policy.
 func (r *bucketRestore) asOwner(ctx context.Context) (s3.Client, error) {
-	return r.gateway.AsOwner(ctx, r.bucket.Owner, r.bucket.Name)
+	client, err := r.gateway.AsOwner(ctx, r.bucket.Owner, r.bucket.Name)
+	return client.OverridingPolicy(), cmp.Or(err, r.Gateway().AllowBackups(ctx))
 }
 
 func (r *bucketRestore) fill(ctx context.Context, selection *bucket.Selection) error {
@@ -229,21 +232,6 @@ func (r *bucketRestore) create(ctx context.Context) error {
 	})
 }
 
-func (v volumeState) isCreating(user string) bool {
-	return v.Restoring != nil && v.Restoring.IsNewUser && v.Restoring.Owner == user
-}
-
-// withoutUserQuota lifts the quota of a user that the restore has created, because the objects may exceed it.
-func (r *bucketRestore) withoutUserQuota(ctx context.Context, mark *restoring, work func() error) error {
-	if !mark.IsNewUser || r.settings.Owner == nil {
-		return work()
-	}
-	if err := r.gateway.SetUserQuota(ctx, mark.Owner, s3.Quota{}); err != nil {
-		return err
-	}
-	return errors.Join(work(), r.gateway.SetUserQuota(context.WithoutCancel(ctx), mark.Owner, r.settings.Owner.User().Quota))
-}
-
 func (r *bucketRestore) save(ctx context.Context, next volumeState) error {
 	next.Name, next.Type, next.ID = r.bucket.Name, backup.TypeBucket, r.bucket.Lineage
 	return r.updateVolume(ctx, next.Type, next.Name, func(v *volumeState) error {
@@ -262,7 +250,9 @@ func (r *bucketRestore) applySettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.settings.Apply(ctx, client, r.request.BucketRules)
+	omitted, err := r.settings.Apply(ctx, client, r.request.BucketRules)
+	r.result.Warnings = append(r.result.Warnings, omitted...)
+	return err
 }
 
 func (r *bucketRestore) applyHeld(ctx context.Context) error {
@@ -274,59 +264,6 @@ func (r *bucketRestore) applyHeld(ctx context.Context) error {
 	return r.applySettings(ctx)
 }
 
-// chooseOwner never changes an existing user. It gives one the bucket only if the user is known to be the backup's, or was named.
-func (r *bucketRestore) chooseOwner(ctx context.Context) (owner s3.User, isNew bool, err error) {
-	if r.settings.Owner != nil {
-		owner = r.settings.Owner.User()
-	}
-	name := cmp.Or(r.bucket.Owner, r.request.Owner, owner.Name)
-	const advice = ": name an existing user with --owner"
-	if name == "" {
-		return owner, false, fault.Advise(fault.New(fault.Precondition, "the backup has no owner"), fault.CommandLine, advice)
-	}
-	present, err := r.gateway.User(ctx, name)
-	switch {
-	case errors.Is(err, fault.NotFound) && name == owner.Name:
-		if r.request.NewKeys {
-			owner.Keys = nil
-		}
-		return owner, true, nil
-	case err != nil:
-		return owner, false, err
-	case present.Name == s3.Administrator:
-		return owner, false, fault.New(fault.Denied, "Holdfast's own S3 user cannot own a bucket")
-	}
-	if r.bucket.Owner != "" && r.state.Restoring.Source == r.result.From.Volume.Name { // the first attempt has checked the user
-		return present, false, nil
-	}
-	return present, false, r.requireSameUser(ctx, present)
-}
-
-// checkReceiver keeps objects out of a stranger's bucket that has the old name.
-func (r *bucketRestore) checkReceiver(ctx context.Context) error {
-	present, err := r.gateway.User(ctx, r.bucket.Owner)
-	if err = cmp.Or(err, r.loadSettings(ctx)); err != nil {
-		return err
-	}
-	return r.requireSameUser(ctx, present)
-}
-
-// requireSameUser does not trust a name, which someone else may have got since the backup.
-func (r *bucketRestore) requireSameUser(ctx context.Context, present s3.User) error {
-	old := cmp.Or(r.settings.Owner, &bucket.Owner{}).User()
-	isRestored := present.Name == old.Name && (slices.Contains(r.newUsers, old.Name) || r.state.isCreating(old.Name))
-	if present.Name == r.request.Owner || isRestored ||
-		slices.ContainsFunc(present.Keys, func(k s3.Key) bool { return slices.Contains(old.Keys, k) }) {
-		return nil
-	}
-	owned, err := r.gateway.Buckets(ctx, present.Name)
-	if err != nil || slices.ContainsFunc(owned, func(b s3.Bucket) bool { return b.Lineage == r.result.From.Volume.Lineage }) {
-		return err
-	}
-	return fault.Advise(fault.New(fault.Exists, "user %s has none of the keys in the backup, so it may be someone else", present.Name),
-		fault.CommandLine, ": confirm or choose the bucket's owner with --owner")
-}
-
 func (r *bucketRestore) createBucket(ctx context.Context, owner s3.User, isNew bool) (err error) {
 	if isNew {
 		if _, err := r.gateway.CreateUserLike(ctx, owner); err != nil {
@@ -334,14 +271,18 @@ func (r *bucketRestore) createBucket(ctx context.Context, owner s3.User, isNew b
 		}
 		r.newUsers = append(r.newUsers, owner.Name)
 	}
-	if r.bucket.Lineage != "" {
-		return nil
-	}
-	created, err := r.gateway.CreateBucket(ctx, owner.Name, r.bucket.Name, r.settings.Documents[s3.ObjectLock] != "")
-	if err == nil {
+	if r.bucket.Lineage == "" {
+		created, err := r.gateway.CreateBucket(ctx, owner.Name, r.bucket.Name, r.settings.Documents[s3.ObjectLock] != "")
+		if err != nil {
+			return err
+		}
 		r.bucket = created
 	}
-	return err
+	client, err := r.asOwner(ctx)
+	if err != nil {
+		return err
+	}
+	return r.settings.Prepare(ctx, client)
 }
 
 // describe adds the owner and the settings that need a confirmation to the result.
@@ -367,7 +308,7 @@ func (r *bucketRestore) describe(owner s3.User, isNew bool) {
 		if r.request.As != "" {
 			words = append(words, "--as", r.request.As)
 		}
-		warn("the bucket had %s, which can publish or delete objects, and come back only with `%s`; its --dry-run shows them", held,
+		warn("the bucket had %s, which can publish, delete or lock objects, and come back only with `%s`; its --dry-run shows them", held,
 			r.Command(append(words, "--bucket-rules")...))
 	}
 }

@@ -85,6 +85,7 @@ func (s *Supervisor) observedStatus(ctx context.Context, extraAge time.Duration)
 	s.fill(st, seen)
 	if st.S3 = s.s3.Status(); st.S3 != nil {
 		st.S3.WithoutBackup = backups.BucketsWithoutBackup(s.s3.Buckets(), st.Protected)
+		f.Backups = append(f.Backups, backups.BucketChecks(s.s3.Buckets(), f.Command)...)
 	}
 	report := f.Report()
 	st.Health, st.Checks, st.Verdict = report.Health, report.Checks, report.Verdict

@@ -104,7 +104,7 @@ func (m Machine) deleteBucket(ctx context.Context, a action) (task, error) {
 	})
 	t.Loss = &model.Loss{Confirmation: b.Name, Name: b.Name, Size: b.Bytes, Objects: &b.Objects}
 	t.IsJob, t.RunsToEnd, t.Args = true, true, []string{b.Name}
-	return t, err
+	return t, cmp.Or(err, s3.RequireIntact(b)) // the page could not show what is lost
 }
 
 func keyResult(store *s3.Store, user string, key s3.Key) result {
