@@ -41,7 +41,7 @@ func (x *session) tendUnlessIdle(ctx context.Context, v view, m mirror) error {
 func (j *job) readInputs(ctx context.Context) (sum [sha256.Size]byte, mayRest bool) {
 	m := j.m
 	opposite := map[role]role{primary: standby, standby: primary}[m.Role]
-	if opposite == "" || j.peer == nil || m.Error+m.ExpiryError != "" || m.Stopped || m.Transfer != nil {
+	if opposite == "" || j.peer == nil || m.Error+m.ExpiryError != "" || m.Stopped || m.Transfer != nil || m.NeedsConsent {
 		return sum, false
 	}
 	if _, err := j.links.client(m.Peer); err != nil || j.findVolume(ctx) != nil || j.volume == nil || m.Role == primary && j.isDue() {

@@ -25,6 +25,7 @@ type links struct {
 	connected  func()
 	updating   sync.Mutex
 	routines   sync.WaitGroup
+	missed     sync.Map // by peer, the time at which await has last given up
 
 	mu        sync.Mutex
 	lifetime  context.Context //nolint:containedctx // the connections outlive the command that adds a peer
@@ -101,6 +102,7 @@ func (l *links) update(wanted []peerState) {
 		if !isSameLink(now, p.peerState) || now.Listen != p.Listen || !slices.Equal(now.Addresses, p.Addresses) || p.as.Other == nil {
 			p.stop()
 			delete(l.peers, name)
+			l.missed.Delete(name)
 		}
 	}
 	for address, stop := range l.listeners {
@@ -235,6 +237,19 @@ func (l *links) client(name string) (*http.Client, error) {
 		return nil, fault.New(fault.Unavailable, "%w: %w", errNotConnected, p.problem)
 	}
 	return nil, fault.New(fault.Unavailable, "%w", errNotConnected)
+}
+
+// await gives a link the time to return, and leaves it to the caller to report that it has not. Commands that follow each other at once,
+// as those of --all do, wait only once.
+func (l *links) await(ctx context.Context, name string) {
+	stored, _ := l.missed.LoadAndDelete(name)
+	limit := 2 * redialPause
+	if last, _ := stored.(time.Time); time.Since(last) < time.Second {
+		limit = time.Nanosecond // one attempt
+	}
+	if retryFor(ctx, limit, func(context.Context) error { _, err := l.client(name); return err }) != nil {
+		l.missed.Store(name, time.Now())
+	}
 }
 
 // limiter returns the limiter that all transfers to a peer share.

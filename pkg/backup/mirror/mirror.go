@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/volumes"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
@@ -34,8 +35,11 @@ type Config struct {
 	Open func(context.Context) (Controller, error)
 	// Place decides about a new copy of a peer. The volume's name and its claim are the peer's words.
 	Place func(ctx context.Context, peer, id, volume string, claim *mirrorapi.Claim) (Placement, error)
-	// Site is nil on Kubernetes.
+	// Site is nil on Kubernetes, and Pods on machines.
 	Site Site
+	Pods Pods
+	// Decided is called after a command has started or declined a volume's mirror. It may be nil.
+	Decided func(context.Context, csiclient.Volume) error
 	// IsKubernetes changes the advice. Snapshots are then deleted with their mirror, because no object shows them to users.
 	IsKubernetes bool
 

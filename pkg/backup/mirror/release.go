@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -17,6 +18,14 @@ import (
 )
 
 // This file ends the use of a primary: on request, before the peer promotes its copy, or after the peer has done that with force.
+
+// Pods controls the users of the volumes in a cluster on Kubernetes. Both methods can be repeated.
+type Pods interface {
+	// Fence takes a volume away from all nodes, so that the writes of its pods fail.
+	Fence(context.Context, *record.Record) error
+	// HaveStopped reports whether Kubernetes no longer attaches a volume to any node.
+	HaveStopped(context.Context, *record.Record) (bool, error)
+}
 
 // unmountGrace gives each machine a pass in which to sync and unmount a volume.
 const unmountGrace = 2*passInterval + 10*time.Second
@@ -33,6 +42,9 @@ func (m mirror) mustUnmount(now time.Time) bool {
 
 // remember stores a primary's settings before its mounts and its share are removed.
 func (j *job) remember(ctx context.Context, change func(*mirror)) error {
+	if j.Site == nil {
+		return j.save(ctx, change)
+	}
 	settings, err := j.ownSettings(ctx, j.m)
 	if err != nil {
 		return err
@@ -110,8 +122,19 @@ func (j *job) stopUse(ctx context.Context) error {
 }
 
 // mayBeStopped reports whether a peer's later promotion ends the use of this volume. After a forced promotion here, the peer may have been
-// stolen. On Kubernetes, only the tenant can stop the volume's pods.
-func (j *job) mayBeStopped() bool { return j.Site != nil && j.m.Distrusted != j.peer.Link }
+// stolen.
+func (j *job) mayBeStopped() bool { return j.m.Distrusted != j.peer.Link }
+
+// noteStoppedPods records a tenant's consent, which is to stop the pods of a volume that was taken from them.
+func (j *job) noteStoppedPods(ctx context.Context) error {
+	if j.Pods == nil || !j.m.NeedsConsent {
+		return nil
+	}
+	if haveStopped, err := j.Pods.HaveStopped(ctx, j.volume.Record); err != nil || !haveStopped {
+		return err
+	}
+	return j.save(ctx, func(m *mirror) { m.NeedsConsent = false })
+}
 
 // stopReplaced is repeated until the administrator decides. It needs no link.
 func (j *job) stopReplaced(ctx context.Context) error {
@@ -119,6 +142,9 @@ func (j *job) stopReplaced(ctx context.Context) error {
 		return err
 	}
 	j.Log.Warn("stopping a volume, because its copy was promoted", logging.KeyName, j.m.Volume)
+	if j.Pods != nil {
+		return errors.Join(j.Pods.Fence(ctx, j.volume.Record), j.findVolume(ctx))
+	}
 	err := errors.Join(j.Site.Unmount(ctx, j.m.asVolume(), true), j.Site.Unshare(ctx, j.m.asVolume()))
 	if j.Now().Sub(j.m.ReplacedAt).Abs() > unmountGrace {
 		err = errors.Join(err, j.Site.Fence(ctx, j.m.asVolume()))

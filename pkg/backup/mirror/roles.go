@@ -240,7 +240,8 @@ func (x *session) handOver(ctx context.Context, p peerState, id string) (result 
 			return errNoMirror
 		}
 		if j.m.NeedsConsent {
-			return fault.New(fault.Busy, "a forced promotion has stopped the volume: its administrator must demote or release it")
+			return fault.New(fault.Busy, "a forced promotion has stopped the volume: %s",
+				x.advice("its administrator must demote or release it", "its pods must be stopped"))
 		}
 		err := j.finishTransition(ctx)
 		if err == nil && j.m.Role == primary {

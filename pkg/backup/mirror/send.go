@@ -47,7 +47,7 @@ func (j *job) tendPrimary(ctx context.Context, isByHand bool) error {
 			return err
 		}
 	}
-	if err := j.deleteSuperseded(ctx); err != nil {
+	if err := cmp.Or(j.noteStoppedPods(ctx), j.deleteSuperseded(ctx)); err != nil {
 		return err
 	}
 	newest, isDue := j.m.newest(), isByHand || j.isDue()

@@ -31,7 +31,7 @@ type Site interface {
 	Passwords(context.Context, []share.User) (map[string]string, error)
 	// Passphrases returns those that may open the cluster's encrypted volumes.
 	Passphrases() ([][]byte, error)
-	// Unmount syncs and unmounts a volume on this machine. With isForced, the programs that still use it get errors.
+	// Unmount syncs and unmounts a volume on this machine, or finishes that. With isForced, the programs that still use it get errors.
 	Unmount(ctx context.Context, v csiclient.Volume, isForced bool) error
 	// Unshare removes a volume's share, and keeps the users.
 	Unshare(context.Context, csiclient.Volume) error
@@ -84,7 +84,7 @@ func (s *Service) hasLocalWork(m mirror) bool {
 	}
 	local := s.Site.Mounts(m.asVolume())
 	recorded := slices.DeleteFunc(slices.Clone(m.Mounts), func(one mirrorapi.Mount) bool { return one.Machine != s.Machine })
-	return len(local) > 0 && m.mustUnmount(s.Now()) || !slices.Equal(local, recorded)
+	return m.mustUnmount(s.Now()) || !slices.Equal(local, recorded)
 }
 
 // workLocally runs on every machine, without the mirror's lease.

@@ -42,15 +42,20 @@ func (x *session) requireLink(ctx context.Context, v view, m mirror) error {
 	case p.Machine != x.Machine:
 		return fault.New(fault.Precondition, "%s has the link to peer %s: run the command there", p.Machine, p.Name)
 	}
-	_ = retryFor(ctx, 2*redialPause, func(context.Context) error { // the command reports the failure
-		_, err := x.links.client(m.Peer)
-		return err
-	})
+	x.links.await(ctx, m.Peer)
 	return nil
 }
 
 // protect starts or stops a volume's mirror.
-func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) (rows []statusapi.Mirror, err error) {
+func (x *session) protect(ctx context.Context, request mirrorapi.VolumeRequest) ([]statusapi.Mirror, error) {
+	rows, err := x.setMirror(ctx, request)
+	if err == nil && !request.DryRun && x.Decided != nil {
+		err = x.Decided(ctx, csiclient.Volume{Name: request.Volume, Driver: request.Driver})
+	}
+	return rows, err
+}
+
+func (x *session) setMirror(ctx context.Context, request mirrorapi.VolumeRequest) (rows []statusapi.Mirror, err error) {
 	v, m, err := x.findMirror(ctx, request.Volume)
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
@@ -153,7 +158,10 @@ func (x *session) newMirror(ctx context.Context, v view, request mirrorapi.Volum
 		ID: id, Peer: request.Peer, Volume: volume.Name, IsFiles: volume.Driver == storage.CephFS, Created: volume.Created, Role: primary,
 		IsOrigin: true, Since: x.Now().UTC(), Claim: request.Claim, Protection: request.Protection,
 	}
-	if i := slices.IndexFunc(v.mirrors, func(old mirror) bool { return old.Volume == m.Volume && old.Stopped && old.Peer == m.Peer }); i >= 0 {
+	isStopped := func(old mirror) bool { // that of a deleted volume would lead to a copy that this volume must not overwrite
+		return old.Volume == m.Volume && old.Created.Equal(m.Created) && old.Stopped && old.Peer == m.Peer
+	}
+	if i := slices.IndexFunc(v.mirrors, isStopped); i >= 0 {
 		m.ID = v.mirrors[i].ID
 	}
 	if i := slices.IndexFunc(v.mirrors, func(old mirror) bool { return old.key() == m.key() && old.Volume != m.Volume }); i >= 0 {

@@ -22,19 +22,22 @@ func mirrorTexts() map[Code]Text {
 			Verify:   "`holdfast mirror status` shows a recent copy and no error.",
 		},
 		MirrorDiverged: {
-			Meaning:  "A mirrored volume is a primary in both clusters, because its copy was promoted with --force.",
-			Impact:   "Nothing is mirrored, and each cluster lacks the other's writes. On machines, the replaced volume is unmounted and unshared.",
+			Meaning: "A mirrored volume is a primary in both clusters, because its copy was promoted with --force.",
+			Impact: "Nothing is mirrored, and each cluster lacks the other's writes. The replaced volume is unmounted and unshared, or on " +
+				"Kubernetes fenced, so that its pods get errors.",
 			Diagnose: "`holdfast mirror status` names the volume. Decide in which cluster it should stay." + objects,
 			Fix: "In the cluster whose volume was replaced, run `holdfast mirror demote NAME`. That volume becomes the copy, and keeps its " +
 				"content in a snapshot. To keep it instead, run `holdfast mirror promote NAME --force` there, and unmount the other one. On " +
-				"Kubernetes, stop its pods, or keep it with a VolumeRestore that has spec.fromMirror.force.",
+				"Kubernetes, stop its pods, or keep it with a VolumeRestore that has spec.fromMirror.force, and then scale them to zero and back.",
 			Verify: "`holdfast mirror status` shows one primary and one copy.",
 		},
 		MirrorMissing: {
 			Meaning:  "A volume that was mirrored has no mirror, for example after it was restored from a backup.",
 			Impact:   "Its standby copy gets no changes.",
 			Diagnose: "`holdfast mirror status` shows the age of the copy. Run it in both clusters.",
-			Fix:      "Decide which data to keep, and run the command that the status shows.",
+			Fix: "`holdfast volume protect NAME --mirror PEER` sends the volume to a second copy, and leaves the old one unchanged; delete " +
+				"that at the peer when you no longer need it. `holdfast volume protect NAME --mirror none` accepts that it has no mirror. To use " +
+				"the old copy instead, delete the restored volume, and run `holdfast mirror promote NAME --force` at the peer.",
 		},
 		MirrorReleased: {
 			Meaning:  "A mirrored volume was released for a promotion at its peer, or was promoted here without all of its settings.",

@@ -3,6 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,6 +31,26 @@ func (s *Service) Schedules(ctx context.Context, volume csiclient.Volume) (rules
 		return err
 	})
 	return rules, err
+}
+
+// describeLostMirror explains why a restore does not start the mirror: only the user knows whether the peer's copy is the better data.
+func (m *machine) describeLostMirror(v volumeState) string {
+	return fmt.Sprintf("volume %s was mirrored to %s before its restore, and is not now; the copy there may be newer. `%s` starts a second "+
+		"copy, and `%s` accepts that", v.Name, v.LostMirror, m.Command("volume", "protect", v.Name, "--mirror", v.LostMirror),
+		m.Command("volume", "protect", v.Name, "--mirror", mirrorapi.NoPeer))
+}
+
+// ForgetLostMirror records that the user has started or declined the mirror of a volume. An empty driver means both.
+func (s *Service) ForgetLostMirror(ctx context.Context, volume csiclient.Volume) error {
+	return s.withSession(ctx, func(ctx context.Context, x *session) error {
+		all, err := x.view(ctx)
+		for _, v := range all.volumes {
+			if v.LostMirror != "" && v.Name == volume.Name && cmp.Or(volume.Driver, v.driver()) == v.driver() {
+				err = errors.Join(err, x.editVolume(ctx, v, func(v *volumeState) { v.LostMirror = "" }))
+			}
+		}
+		return err
+	})
 }
 
 func (x scheduler) stateOf(ctx context.Context, volume csiclient.Volume) (r *volumeapi.Record, v volumeState, err error) {

@@ -32,8 +32,8 @@ func (x restorer) planRules(ctx context.Context, name string, others []backupapi
 		}
 		return v, nil
 	}
-	if old.Mirror != "" {
-		warn("the volume was mirrored, and the restored one is not: `%s` starts a new mirror", protect("--mirror", old.Mirror))
+	if v.LostMirror = backup.Printable(old.Mirror); v.LostMirror != "" {
+		warn("%s", x.describeLostMirror(v))
 	}
 	v.CommandsLost = old.Commands
 	all, err := x.view(ctx)

@@ -191,7 +191,7 @@ func (m *machine) describeVolume(p protectable, v volumeState, targets []target)
 	if r := p.volume; r != nil {
 		volume.Bytes, volume.Raw, volume.Parameters = r.Bytes, r.Block, r.Parameters
 		if m.PeerOf != nil {
-			volume.Mirror = m.PeerOf(r.Driver, r.Name)
+			volume.Mirror = cmp.Or(m.PeerOf(r.Driver, r.Name), v.LostMirror)
 		}
 	}
 	if i := slices.IndexFunc(targets, func(t target) bool { return t.Name == v.Target }); i >= 0 {

@@ -176,6 +176,9 @@ func (s *Service) Status() (rows []statusapi.Protected, checks []health.Check) {
 		if state.Restoring != nil && state.Restoring.Error != "" {
 			note(codes.BackupFailed, "the restore of "+state.subject(), "%s", state.Restoring.Error)
 		}
+		if state.LostMirror != "" {
+			note(codes.MirrorMissing, state.subject(), "%s", s.describeLostMirror(state))
+		}
 	}
 	for _, c := range problems.Checks() {
 		checks = append(checks, s.advise(c))
@@ -187,7 +190,8 @@ func (s *Service) advise(c health.Check) health.Check {
 	code := codes.Code(c.Code)
 	c.Action = s.Command("backup", "status")
 	// `backup status` has no advice on these, and no row for a target without volumes.
-	if code == codes.BackupLocal || code == codes.BackupEmpty || code == codes.BackupTestFailed || code == codes.BackupCommandsLost {
+	unadvised := []codes.Code{codes.BackupLocal, codes.BackupEmpty, codes.BackupTestFailed, codes.BackupCommandsLost, codes.MirrorMissing}
+	if slices.Contains(unadvised, code) {
 		c.Action = s.Command("explain", string(code))
 	}
 	if code == codes.BackupLocal {

@@ -49,6 +49,8 @@ type volumeState struct {
 	Commands  commandsRef    `json:"commands,omitzero"`
 	// CommandsLost stays set until the user sets or removes the commands.
 	CommandsLost bool `json:"commands_lost,omitempty"`
+	// LostMirror is the peer to which a restored volume was mirrored. It stays set until the user starts or declines a mirror.
+	LostMirror string `json:"lost_mirror,omitempty"`
 	// Targetless is a rule for backups that has arrived with a promotion, and waits for a target.
 	Targetless retention.Rule `json:"targetless,omitzero"`
 	// Standby pauses the snapshots while the volume is the standby copy of a mirror.

@@ -99,10 +99,10 @@ func (s Site) Passphrases() ([][]byte, error) {
 
 // Unmount implements mirror.Site. A volume that is busy stays mounted, but its node is fenced.
 func (s Site) Unmount(ctx context.Context, v csiclient.Volume, isForced bool) error {
-	if len(s.Mounts(v)) == 0 {
-		return nil
-	}
 	return s.with(ctx, v, func(ctx context.Context, client *csiclient.Client, v csiclient.Volume) error {
+		if len(s.Mounts(v)) == 0 && !v.Unmounting { // an interrupted unmount has left no mount point
+			return nil
+		}
 		limited, cancel := context.WithTimeout(ctx, volumeops.Timeout)
 		defer cancel()
 		unsynced := client.Sync(limited, v)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -32,6 +33,7 @@ type protection interface {
 	Interrupt(ctx context.Context, pause time.Duration)
 	RemoveStaleMounts(ctx context.Context) error
 	Refresh(ctx context.Context) error
+	ForgetLostMirror(ctx context.Context, v csiclient.Volume) error
 	failover.Schedules
 	tasks.Backups
 }

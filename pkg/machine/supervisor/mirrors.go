@@ -41,6 +41,7 @@ func (s *Supervisor) newMirroring() *mirror.Service {
 			}
 			return rule
 		},
+		Decided: s.protection.ForgetLostMirror,
 		Site: failover.Site{
 			Dir: s.in.Dir, Machine: s.in.State.NodeName, Schedules: s.protection, Shares: s.shares, Command: verdict.Facts{Dir: s.in.Dir}.Command,
 		},

@@ -42,6 +42,7 @@ func TestMirrorsOfClaims(t *testing.T) {
 		run  func(*testing.T, mirrorBed)
 	}{
 		{"claims move to a machine and back", testClaimsFailOver},
+		{"a forced promotion at the peer stops the pods' writes", testReplacedClaims},
 		{"a deleted claim comes back from the peer", testDeletedClaim},
 		{"a tenant clones only its own copies", testCopiesOfAMachine},
 		{"a forced promotion shows the age first", testForcedPromotion},
@@ -164,6 +165,33 @@ spec: {selector: {matchLabels: {backup: "yes"}}, mirror: {peer: nas, schedule: w
 		wantFiles(t, name, want[name], n.files(t, "describe", name))
 	}
 	n.kubectl(t, "delete", "pod/app")
+}
+
+// testReplacedClaims promotes the copies while a pod uses the claims, and then moves them back.
+func testReplacedClaims(t *testing.T, b mirrorBed) {
+	n, classes := b.shop, map[string]string{"rbd": rbdClass, "cephfs": cephfsClass}
+	n.startPod(t, 0, "rbd", "cephfs")
+	for name := range classes {
+		b.machine(t, "mirror", "promote", "shop-"+name, "--force", "--yes")
+	}
+	for name := range classes {
+		eventually(t, "the writes to "+name+" to fail", func() (bool, string) {
+			const write = `if timeout -s KILL 20 dd if=/dev/zero of="$0" bs=4k count=1 conv=fsync; then echo written; else echo refused; fi`
+			out := n.kubectl(t, "exec", "app", "--", "sh", "-c", write, "/v/"+name+"/late")
+			return strings.Contains(out, "refused"), out
+		})
+	}
+	n.awaitText(t, "volumeprotection/all", "{.status.claims}", "Stop its pods")
+	if roles := n.kubectl(t, "get", "volumeprotection/all", "--output=jsonpath={.status.claims[*].mirror.role}"); roles != "primary primary" {
+		t.Fatalf("a volume receives without its tenant's consent: %s", roles)
+	}
+	n.kubectl(t, "delete", "pod/app", "volumerestore/rbd", "volumerestore/cephfs")
+	n.awaitText(t, "volumeprotection/all", "{.status.claims[*].mirror.role}", "copy copy")
+	for name, class := range classes {
+		b.machine(t, "mirror", "run", "shop-"+name)
+		n.restore(t, name, class, "fromMirror: {}")
+		n.awaitReason(t, "volumerestore/"+name, v1alpha1.ReasonRestored)
+	}
 }
 
 // testDeletedClaim creates the restore at once, as a deployment tool would, while the operator still knows the deleted volume.

@@ -269,9 +269,7 @@ func promoteByForce(a, b mirrorSite) {
 	if err := os.WriteFile(filepath.Join(dir, "late"), []byte("late"), 0o600); err != nil {
 		a.t.Fatal(err)
 	}
-	var office struct{ Peers []struct{ Listen string } }
-	b.decode(&office, "mirror", "status")
-	a.must("mirror", "set", "office", "--address", office.Peers[0].Listen)
+	a.must("mirror", "set", "office", "--address", b.listenAddress())
 	for _, s := range []mirrorSite{a, b} {
 		s.await("the status shows two primaries", func(st *statusapi.Status) bool { return check(st, "HF-MIRROR-DIVERGED") })
 	}

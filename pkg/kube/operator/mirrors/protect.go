@@ -31,6 +31,9 @@ func stateOf(d mirrorapi.Details) *v1alpha1.ClaimMirror {
 	switch {
 	case d.IsStopped:
 		state.Message = "the mirror has stopped; only its snapshots are left"
+	case d.Replaced == statusapi.ReplacedHere:
+		state.Reason, state.Message = v1alpha1.ReasonMirrorDiverged, "the claim "+d.Divergence()+". Stop its pods to make it the copy, or see "+
+			"`holdfast explain HF-MIRROR-DIVERGED`"
 	case d.Diverged:
 		state.Reason, state.Message = v1alpha1.ReasonMirrorDiverged, "both clusters have a primary: see `holdfast explain HF-MIRROR-DIVERGED`"
 	case d.Error != "":
