@@ -46,6 +46,8 @@ func WhyNotReported(c Code, kind Kind) string {
 			SecretsNotSaved:    "the user has created the Secrets with the passwords",
 			MachineRefused:     "the nodes have no supervisors",
 			BackupCommandsLost: "a VolumeProtection has no commands",
+			MirrorMissing:      "a VolumeProtection mirrors a restored claim again",
+			BucketDamaged:      "the condition Ready of the CephObjectStore names the bucket",
 			KeysExposed:        "the operator does not know why a node is gone",
 			KeysRotating:       "there is no `holdfast keys rotate`",
 			NetworkUnencrypted: "the encryption is chosen when the cluster is created",

@@ -85,7 +85,7 @@ func (c *Controller) EnsureObjectStore(ctx context.Context, s *Connection, store
 			fault.New(fault.Precondition, "%d of %d gateways are running", working, store.Spec.Gateway.Instances))
 	}
 	store.Status.Garbage = c.garbageOf(ctx, s, store.Name) // done last, because a waiting store is reconciled every few seconds
-	return waits
+	return cmp.Or(s3.RequireIntact(buckets...), waits)
 }
 
 // endpoint returns a URL, omitting the scheme's default port.
