@@ -164,8 +164,8 @@ func TestBackupsOnARESTServer(t *testing.T) {
 func TestBackupsOfAnOlderMember(t *testing.T) {
 	l := longLab(t, 2)
 	m1, m2, nas := l.m(1), l.m(2), filepath.Join(l.dir, "nas")
-	m1.useRelease(released.Sixth)
-	m2.useRelease(released.Sixth)
+	m1.useRelease(released.Latest)
+	m2.useRelease(released.Latest)
 	l.grow(2)
 	m1.upgradeHoldfast()
 	password := m1.addTarget("nas", "sftp:backup@nas:"+nas, "--option", "sftp.command=/usr/lib/openssh/sftp-server")
