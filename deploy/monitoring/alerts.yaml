@@ -643,8 +643,14 @@ groups:
         }}Add a target on another disk or at another site, and run `holdfast volume
         protect NAME --to TARGET`. On Kubernetes, change spec.repository. If the system
         disk is meant, repeat `holdfast backup target add` with --system-disk.{{ else
-        if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a backup
-        under another name.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
+        if eq $labels.code "HF-BUCKET-DAMAGED" }}Run `holdfast backup restore NAME
+        --as NEW`, and point the clients to the new bucket. Copy the objects that
+        are newer than the backup by their keys. Ceph cannot delete the damaged bucket
+        until it has all shards, which are the objects .dir.ID.0, .dir.ID.1 and so
+        on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index
+        create .dir.ID.N`, and run `holdfast bucket delete NAME` at once, because
+        the bucket then looks intact without that shard''s objects. Their space is
+        not freed.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
         describes each check on its page "Health checks".{{ else if eq $labels.code
         "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ else if eq $labels.code
         "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To keep a pool as it is
@@ -675,43 +681,46 @@ groups:
         else if eq $labels.code "HF-MEMORY-LOW" }}Add memory, or give Ceph more of
         it with `holdfast up --memory SIZE`. Then run `holdfast down` and `holdfast
         up` (docs/guides/settings.md).{{ else if eq $labels.code "HF-MIRROR-MISSING"
-        }}Decide which data to keep, and run the command that the status shows.{{
-        else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast
-        network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.{{
-        else if eq $labels.code "HF-NO-REDUNDANCY" }}If the OSDs are files, move them
-        to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk, which
-        adds a copy: `holdfast osd prepare DISK`. Without more disks, keep a copy
-        of important data elsewhere.{{ else if eq $labels.code "HF-NOTIFY-FAILING"
-        }}Repair the mail server or the receiver, or correct the target with `holdfast
-        notify add NAME --replace`. On Kubernetes, correct spec.notifications of the
-        CephCluster, or the target''s Secret.{{ else if eq $labels.code "HF-OPS-SLOW"
-        }}If only monitors are named, as can happen after a machine has joined, wait
-        a few minutes: with three or more monitors on several machines or on Kubernetes,
-        Holdfast restarts them if the cluster is otherwise healthy. If the age keeps
-        growing, restart them one at a time: delete the pod, or run `holdfast down`
-        and `holdfast up` on the machine. For other daemons, reduce the load on the
-        disk or the CPU, and the warning clears automatically. If the same OSD is
-        always slow, its disk is failing.{{ else if eq $labels.code "HF-OSD-PENDING"
-        }}Add the missing volume, node or disk, or lower the device set''s `count`.{{
-        else if eq $labels.code "HF-RESERVE-LOW" }}Run `holdfast ceph -- config-key
-        set holdfast/reserve on`. The ratios then follow the cluster''s size. They
-        are lowered within two minutes, unless an OSD would then be nearly full.{{
-        else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}Store them elsewhere, for
-        example in a password manager, and run `holdfast keys confirm`.{{ else if
-        eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast up --data-dir DIR` starts
-        a new supervisor. It takes over the running daemons and interrupts nothing.
-        `holdfast watchdog` and its systemd unit do that automatically.{{ else if
-        eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause shown in the status message.
-        If this does not help, run `holdfast down` and then `holdfast up`.{{ else
-        if eq $labels.code "HF-UPGRADE-PENDING" }}Install the same version of Ceph
-        on all machines, then run `holdfast upgrade` on one of them. Before the first
-        `holdfast invite`, run `holdfast down` and `holdfast up` instead.{{ else if
-        eq $labels.code "HF-VOLUME-CACHED" }}If your programs share files in this
-        way, unmount the volume. Mount it again without --page-cache, or under a kernel
-        that has the module ceph.{{ else if eq $labels.code "HF-VOLUME-OPEN" }}Run
-        `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients create
-        files there. For the options, unmount the volume and mount it again. If it
-        needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{
+        }}`holdfast volume protect NAME --mirror PEER` sends the volume to a second
+        copy, and leaves the old one unchanged; delete that at the peer when you no
+        longer need it. `holdfast volume protect NAME --mirror none` accepts that
+        it has no mirror. To use the old copy instead, delete the restored volume,
+        and run `holdfast mirror promote NAME --force` at the peer.{{ else if eq $labels.code
+        "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast network encrypt`. A single
+        machine first needs `holdfast invite --ttl 1s`.{{ else if eq $labels.code
+        "HF-NO-REDUNDANCY" }}If the OSDs are files, move them to disks: `holdfast
+        osd move-to-disks DISK...`. Otherwise add a disk, which adds a copy: `holdfast
+        osd prepare DISK`. Without more disks, keep a copy of important data elsewhere.{{
+        else if eq $labels.code "HF-NOTIFY-FAILING" }}Repair the mail server or the
+        receiver, or correct the target with `holdfast notify add NAME --replace`.
+        On Kubernetes, correct spec.notifications of the CephCluster, or the target''s
+        Secret.{{ else if eq $labels.code "HF-OPS-SLOW" }}If only monitors are named,
+        as can happen after a machine has joined, wait a few minutes: with three or
+        more monitors on several machines or on Kubernetes, Holdfast restarts them
+        if the cluster is otherwise healthy. If the age keeps growing, restart them
+        one at a time: delete the pod, or run `holdfast down` and `holdfast up` on
+        the machine. For other daemons, reduce the load on the disk or the CPU, and
+        the warning clears automatically. If the same OSD is always slow, its disk
+        is failing.{{ else if eq $labels.code "HF-OSD-PENDING" }}Add the missing volume,
+        node or disk, or lower the device set''s `count`.{{ else if eq $labels.code
+        "HF-RESERVE-LOW" }}Run `holdfast ceph -- config-key set holdfast/reserve on`.
+        The ratios then follow the cluster''s size. They are lowered within two minutes,
+        unless an OSD would then be nearly full.{{ else if eq $labels.code "HF-SECRETS-NOT-SAVED"
+        }}Store them elsewhere, for example in a password manager, and run `holdfast
+        keys confirm`.{{ else if eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast
+        up --data-dir DIR` starts a new supervisor. It takes over the running daemons
+        and interrupts nothing. `holdfast watchdog` and its systemd unit do that automatically.{{
+        else if eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause shown in the status
+        message. If this does not help, run `holdfast down` and then `holdfast up`.{{
+        else if eq $labels.code "HF-UPGRADE-PENDING" }}Install the same version of
+        Ceph on all machines, then run `holdfast upgrade` on one of them. Before the
+        first `holdfast invite`, run `holdfast down` and `holdfast up` instead.{{
+        else if eq $labels.code "HF-VOLUME-CACHED" }}If your programs share files
+        in this way, unmount the volume. Mount it again without --page-cache, or under
+        a kernel that has the module ceph.{{ else if eq $labels.code "HF-VOLUME-OPEN"
+        }}Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients
+        create files there. For the options, unmount the volume and mount it again.
+        If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{
         else if eq $labels.code "HF-VOLUME-ORPHANS" }}`holdfast volume orphans --delete
         --dry-run` prints the confirmation token for deleting the orphans. Holdfast
         checks each orphan again before it deletes the orphan. An orphan that a client
@@ -903,8 +912,14 @@ groups:
         }}Add a target on another disk or at another site, and run `holdfast volume
         protect NAME --to TARGET`. On Kubernetes, change spec.repository. If the system
         disk is meant, repeat `holdfast backup target add` with --system-disk.{{ else
-        if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a backup
-        under another name.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
+        if eq $labels.code "HF-BUCKET-DAMAGED" }}Run `holdfast backup restore NAME
+        --as NEW`, and point the clients to the new bucket. Copy the objects that
+        are newer than the backup by their keys. Ceph cannot delete the damaged bucket
+        until it has all shards, which are the objects .dir.ID.0, .dir.ID.1 and so
+        on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index
+        create .dir.ID.N`, and run `holdfast bucket delete NAME` at once, because
+        the bucket then looks intact without that shard''s objects. Their space is
+        not freed.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
         describes each check on its page "Health checks".{{ else if eq $labels.code
         "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ else if eq $labels.code
         "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To keep a pool as it is
@@ -935,43 +950,46 @@ groups:
         else if eq $labels.code "HF-MEMORY-LOW" }}Add memory, or give Ceph more of
         it with `holdfast up --memory SIZE`. Then run `holdfast down` and `holdfast
         up` (docs/guides/settings.md).{{ else if eq $labels.code "HF-MIRROR-MISSING"
-        }}Decide which data to keep, and run the command that the status shows.{{
-        else if eq $labels.code "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast
-        network encrypt`. A single machine first needs `holdfast invite --ttl 1s`.{{
-        else if eq $labels.code "HF-NO-REDUNDANCY" }}If the OSDs are files, move them
-        to disks: `holdfast osd move-to-disks DISK...`. Otherwise add a disk, which
-        adds a copy: `holdfast osd prepare DISK`. Without more disks, keep a copy
-        of important data elsewhere.{{ else if eq $labels.code "HF-NOTIFY-FAILING"
-        }}Repair the mail server or the receiver, or correct the target with `holdfast
-        notify add NAME --replace`. On Kubernetes, correct spec.notifications of the
-        CephCluster, or the target''s Secret.{{ else if eq $labels.code "HF-OPS-SLOW"
-        }}If only monitors are named, as can happen after a machine has joined, wait
-        a few minutes: with three or more monitors on several machines or on Kubernetes,
-        Holdfast restarts them if the cluster is otherwise healthy. If the age keeps
-        growing, restart them one at a time: delete the pod, or run `holdfast down`
-        and `holdfast up` on the machine. For other daemons, reduce the load on the
-        disk or the CPU, and the warning clears automatically. If the same OSD is
-        always slow, its disk is failing.{{ else if eq $labels.code "HF-OSD-PENDING"
-        }}Add the missing volume, node or disk, or lower the device set''s `count`.{{
-        else if eq $labels.code "HF-RESERVE-LOW" }}Run `holdfast ceph -- config-key
-        set holdfast/reserve on`. The ratios then follow the cluster''s size. They
-        are lowered within two minutes, unless an OSD would then be nearly full.{{
-        else if eq $labels.code "HF-SECRETS-NOT-SAVED" }}Store them elsewhere, for
-        example in a password manager, and run `holdfast keys confirm`.{{ else if
-        eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast up --data-dir DIR` starts
-        a new supervisor. It takes over the running daemons and interrupts nothing.
-        `holdfast watchdog` and its systemd unit do that automatically.{{ else if
-        eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause shown in the status message.
-        If this does not help, run `holdfast down` and then `holdfast up`.{{ else
-        if eq $labels.code "HF-UPGRADE-PENDING" }}Install the same version of Ceph
-        on all machines, then run `holdfast upgrade` on one of them. Before the first
-        `holdfast invite`, run `holdfast down` and `holdfast up` instead.{{ else if
-        eq $labels.code "HF-VOLUME-CACHED" }}If your programs share files in this
-        way, unmount the volume. Mount it again without --page-cache, or under a kernel
-        that has the module ceph.{{ else if eq $labels.code "HF-VOLUME-OPEN" }}Run
-        `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients create
-        files there. For the options, unmount the volume and mount it again. If it
-        needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{
+        }}`holdfast volume protect NAME --mirror PEER` sends the volume to a second
+        copy, and leaves the old one unchanged; delete that at the peer when you no
+        longer need it. `holdfast volume protect NAME --mirror none` accepts that
+        it has no mirror. To use the old copy instead, delete the restored volume,
+        and run `holdfast mirror promote NAME --force` at the peer.{{ else if eq $labels.code
+        "HF-NETWORK-UNENCRYPTED" }}Run or repeat `holdfast network encrypt`. A single
+        machine first needs `holdfast invite --ttl 1s`.{{ else if eq $labels.code
+        "HF-NO-REDUNDANCY" }}If the OSDs are files, move them to disks: `holdfast
+        osd move-to-disks DISK...`. Otherwise add a disk, which adds a copy: `holdfast
+        osd prepare DISK`. Without more disks, keep a copy of important data elsewhere.{{
+        else if eq $labels.code "HF-NOTIFY-FAILING" }}Repair the mail server or the
+        receiver, or correct the target with `holdfast notify add NAME --replace`.
+        On Kubernetes, correct spec.notifications of the CephCluster, or the target''s
+        Secret.{{ else if eq $labels.code "HF-OPS-SLOW" }}If only monitors are named,
+        as can happen after a machine has joined, wait a few minutes: with three or
+        more monitors on several machines or on Kubernetes, Holdfast restarts them
+        if the cluster is otherwise healthy. If the age keeps growing, restart them
+        one at a time: delete the pod, or run `holdfast down` and `holdfast up` on
+        the machine. For other daemons, reduce the load on the disk or the CPU, and
+        the warning clears automatically. If the same OSD is always slow, its disk
+        is failing.{{ else if eq $labels.code "HF-OSD-PENDING" }}Add the missing volume,
+        node or disk, or lower the device set''s `count`.{{ else if eq $labels.code
+        "HF-RESERVE-LOW" }}Run `holdfast ceph -- config-key set holdfast/reserve on`.
+        The ratios then follow the cluster''s size. They are lowered within two minutes,
+        unless an OSD would then be nearly full.{{ else if eq $labels.code "HF-SECRETS-NOT-SAVED"
+        }}Store them elsewhere, for example in a password manager, and run `holdfast
+        keys confirm`.{{ else if eq $labels.code "HF-SUPERVISOR-DOWN" }}`holdfast
+        up --data-dir DIR` starts a new supervisor. It takes over the running daemons
+        and interrupts nothing. `holdfast watchdog` and its systemd unit do that automatically.{{
+        else if eq $labels.code "HF-UP-INCOMPLETE" }}Fix the cause shown in the status
+        message. If this does not help, run `holdfast down` and then `holdfast up`.{{
+        else if eq $labels.code "HF-UPGRADE-PENDING" }}Install the same version of
+        Ceph on all machines, then run `holdfast upgrade` on one of them. Before the
+        first `holdfast invite`, run `holdfast down` and `holdfast up` instead.{{
+        else if eq $labels.code "HF-VOLUME-CACHED" }}If your programs share files
+        in this way, unmount the volume. Mount it again without --page-cache, or under
+        a kernel that has the module ceph.{{ else if eq $labels.code "HF-VOLUME-OPEN"
+        }}Run `chmod o-w PATH`, or `chmod +t PATH` if other accounts or NFS clients
+        create files there. For the options, unmount the volume and mount it again.
+        If it needs setuid programs, repeat `holdfast volume mount` with --allow-setuid.{{
         else if eq $labels.code "HF-VOLUME-ORPHANS" }}`holdfast volume orphans --delete
         --dry-run` prints the confirmation token for deleting the orphans. Holdfast
         checks each orphan again before it deletes the orphan. An orphan that a client

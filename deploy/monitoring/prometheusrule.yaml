@@ -664,13 +664,19 @@ spec:
           "HF-BACKUP-LOCAL" }}Add a target on another disk or at another site, and
           run `holdfast volume protect NAME --to TARGET`. On Kubernetes, change spec.repository.
           If the system disk is meant, repeat `holdfast backup target add` with --system-disk.{{
-          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a
-          backup under another name.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s
-          documentation describes each check on its page "Health checks".{{ else if
-          eq $labels.code "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ else
-          if eq $labels.code "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To
-          keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.
-          On Kubernetes, approve the plan in the pool''s status, or set its `replicated.size`.{{
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Run `holdfast backup restore
+          NAME --as NEW`, and point the clients to the new bucket. Copy the objects
+          that are newer than the backup by their keys. Ceph cannot delete the damaged
+          bucket until it has all shards, which are the objects .dir.ID.0, .dir.ID.1
+          and so on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index
+          create .dir.ID.N`, and run `holdfast bucket delete NAME` at once, because
+          the bucket then looks intact without that shard''s objects. Their space
+          is not freed.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
+          describes each check on its page "Health checks".{{ else if eq $labels.code
+          "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ else if eq $labels.code
+          "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To keep a pool as it
+          is instead, run `ceph osd pool set POOL nosizechange true`. On Kubernetes,
+          approve the plan in the pool''s status, or set its `replicated.size`.{{
           else if eq $labels.code "HF-DAEMON-CRASHED" }}Read the crash report. Then
           run `ceph crash archive-all` to clear the warning.{{ else if eq $labels.code
           "HF-DAEMON-DOWN" }}The supervisor restarts a daemon that has exited. Kill
@@ -696,8 +702,12 @@ spec:
           services read it again at the next request.{{ else if eq $labels.code "HF-MEMORY-LOW"
           }}Add memory, or give Ceph more of it with `holdfast up --memory SIZE`.
           Then run `holdfast down` and `holdfast up` (docs/guides/settings.md).{{
-          else if eq $labels.code "HF-MIRROR-MISSING" }}Decide which data to keep,
-          and run the command that the status shows.{{ else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          else if eq $labels.code "HF-MIRROR-MISSING" }}`holdfast volume protect NAME
+          --mirror PEER` sends the volume to a second copy, and leaves the old one
+          unchanged; delete that at the peer when you no longer need it. `holdfast
+          volume protect NAME --mirror none` accepts that it has no mirror. To use
+          the old copy instead, delete the restored volume, and run `holdfast mirror
+          promote NAME --force` at the peer.{{ else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
           }}Run or repeat `holdfast network encrypt`. A single machine first needs
           `holdfast invite --ttl 1s`.{{ else if eq $labels.code "HF-NO-REDUNDANCY"
           }}If the OSDs are files, move them to disks: `holdfast osd move-to-disks
@@ -927,13 +937,19 @@ spec:
           "HF-BACKUP-LOCAL" }}Add a target on another disk or at another site, and
           run `holdfast volume protect NAME --to TARGET`. On Kubernetes, change spec.repository.
           If the system disk is meant, repeat `holdfast backup target add` with --system-disk.{{
-          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a
-          backup under another name.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s
-          documentation describes each check on its page "Health checks".{{ else if
-          eq $labels.code "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ else
-          if eq $labels.code "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To
-          keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.
-          On Kubernetes, approve the plan in the pool''s status, or set its `replicated.size`.{{
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Run `holdfast backup restore
+          NAME --as NEW`, and point the clients to the new bucket. Copy the objects
+          that are newer than the backup by their keys. Ceph cannot delete the damaged
+          bucket until it has all shards, which are the objects .dir.ID.0, .dir.ID.1
+          and so on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index
+          create .dir.ID.N`, and run `holdfast bucket delete NAME` at once, because
+          the bucket then looks intact without that shard''s objects. Their space
+          is not freed.{{ else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
+          describes each check on its page "Health checks".{{ else if eq $labels.code
+          "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ else if eq $labels.code
+          "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To keep a pool as it
+          is instead, run `ceph osd pool set POOL nosizechange true`. On Kubernetes,
+          approve the plan in the pool''s status, or set its `replicated.size`.{{
           else if eq $labels.code "HF-DAEMON-CRASHED" }}Read the crash report. Then
           run `ceph crash archive-all` to clear the warning.{{ else if eq $labels.code
           "HF-DAEMON-DOWN" }}The supervisor restarts a daemon that has exited. Kill
@@ -959,8 +975,12 @@ spec:
           services read it again at the next request.{{ else if eq $labels.code "HF-MEMORY-LOW"
           }}Add memory, or give Ceph more of it with `holdfast up --memory SIZE`.
           Then run `holdfast down` and `holdfast up` (docs/guides/settings.md).{{
-          else if eq $labels.code "HF-MIRROR-MISSING" }}Decide which data to keep,
-          and run the command that the status shows.{{ else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          else if eq $labels.code "HF-MIRROR-MISSING" }}`holdfast volume protect NAME
+          --mirror PEER` sends the volume to a second copy, and leaves the old one
+          unchanged; delete that at the peer when you no longer need it. `holdfast
+          volume protect NAME --mirror none` accepts that it has no mirror. To use
+          the old copy instead, delete the restored volume, and run `holdfast mirror
+          promote NAME --force` at the peer.{{ else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
           }}Run or repeat `holdfast network encrypt`. A single machine first needs
           `holdfast invite --ttl 1s`.{{ else if eq $labels.code "HF-NO-REDUNDANCY"
           }}If the OSDs are files, move them to disks: `holdfast osd move-to-disks

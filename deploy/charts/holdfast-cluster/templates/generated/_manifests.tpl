@@ -802,24 +802,25 @@ spec:
           NAME`. That volume becomes the copy, and keeps its content in a snapshot.
           To keep it instead, run `holdfast mirror promote NAME --force` there, and
           unmount the other one. On Kubernetes, stop its pods, or keep it with a VolumeRestore
-          that has spec.fromMirror.force.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LOCKED"
-          }}Run `holdfast mirror set PEER --send-keys` in the other cluster, or `holdfast
-          mirror unlock --all` in this one. This cluster''s administrators can then
-          read the volume. On Kubernetes, set spec.passphraseSecretName of the MirrorPeer.{{ "{{" }}
-          else if eq $labels.code "HF-MIRROR-RELEASED" }}Run `holdfast mirror promote
-          NAME` in the cluster that should use the volume. With --no-settings, it
-          discards them.{{ "{{" }} end }}'
+          that has spec.fromMirror.force, and then scale them to zero and back.{{ "{{" }}
+          else if eq $labels.code "HF-MIRROR-LOCKED" }}Run `holdfast mirror set PEER
+          --send-keys` in the other cluster, or `holdfast mirror unlock --all` in
+          this one. This cluster''s administrators can then read the volume. On Kubernetes,
+          set spec.passphraseSecretName of the MirrorPeer.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-RELEASED" }}Run `holdfast mirror promote NAME` in the cluster
+          that should use the volume. With --no-settings, it discards them.{{ "{{" }} end
+          }}'
         impact: '{{ "{{" }} if eq $labels.code "HF-MIRROR-FAILED" }}The newest complete copy
           is unchanged. If the primary''s cluster is lost, the changes since the newest
           complete copy are lost with it.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LATE"
           }}If the primary''s cluster is lost, the changes since the newest complete
           copy are lost with it.{{ "{{" }} else if eq $labels.code "HF-MIRROR-DIVERGED" }}Nothing
-          is mirrored, and each cluster lacks the other''s writes. On machines, the
-          replaced volume is unmounted and unshared.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LOCKED"
-          }}If that cluster is lost together with its passphrase, the copy is useless.{{ "{{" }}
-          else if eq $labels.code "HF-MIRROR-RELEASED" }}Its mounts and its share
-          may be stopped. After a promotion, it may also lack its snapshots and backups.{{ "{{" }}
-          end }}'
+          is mirrored, and each cluster lacks the other''s writes. The replaced volume
+          is unmounted and unshared, or on Kubernetes fenced, so that its pods get
+          errors.{{ "{{" }} else if eq $labels.code "HF-MIRROR-LOCKED" }}If that cluster is
+          lost together with its passphrase, the copy is useless.{{ "{{" }} else if eq $labels.code
+          "HF-MIRROR-RELEASED" }}Its mounts and its share may be stopped. After a
+          promotion, it may also lack its snapshots and backups.{{ "{{" }} end }}'
         runbook_url: '{{ "{{" }} if eq $labels.code "HF-MIRROR-FAILED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-failed{{ "{{" }}
           else if eq $labels.code "HF-MIRROR-LATE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-late{{ "{{" }}
           else if eq $labels.code "HF-MIRROR-DIVERGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-mirror-diverged{{ "{{" }}
@@ -882,13 +883,19 @@ spec:
           "HF-BACKUP-LOCAL" }}Add a target on another disk or at another site, and
           run `holdfast volume protect NAME --to TARGET`. On Kubernetes, change spec.repository.
           If the system disk is meant, repeat `holdfast backup target add` with --system-disk.{{ "{{" }}
-          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a
-          backup under another name.{{ "{{" }} else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s
-          documentation describes each check on its page "Health checks".{{ "{{" }} else if
-          eq $labels.code "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ "{{" }} else
-          if eq $labels.code "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To
-          keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.
-          On Kubernetes, approve the plan in the pool''s status, or set its `replicated.size`.{{ "{{" }}
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Run `holdfast backup restore
+          NAME --as NEW`, and point the clients to the new bucket. Copy the objects
+          that are newer than the backup by their keys. Ceph cannot delete the damaged
+          bucket until it has all shards, which are the objects .dir.ID.0, .dir.ID.1
+          and so on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index
+          create .dir.ID.N`, and run `holdfast bucket delete NAME` at once, because
+          the bucket then looks intact without that shard''s objects. Their space
+          is not freed.{{ "{{" }} else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
+          describes each check on its page "Health checks".{{ "{{" }} else if eq $labels.code
+          "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ "{{" }} else if eq $labels.code
+          "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To keep a pool as it
+          is instead, run `ceph osd pool set POOL nosizechange true`. On Kubernetes,
+          approve the plan in the pool''s status, or set its `replicated.size`.{{ "{{" }}
           else if eq $labels.code "HF-DAEMON-CRASHED" }}Read the crash report. Then
           run `ceph crash archive-all` to clear the warning.{{ "{{" }} else if eq $labels.code
           "HF-DAEMON-DOWN" }}The supervisor restarts a daemon that has exited. Kill
@@ -914,8 +921,12 @@ spec:
           services read it again at the next request.{{ "{{" }} else if eq $labels.code "HF-MEMORY-LOW"
           }}Add memory, or give Ceph more of it with `holdfast up --memory SIZE`.
           Then run `holdfast down` and `holdfast up` (docs/guides/settings.md).{{ "{{" }}
-          else if eq $labels.code "HF-MIRROR-MISSING" }}Decide which data to keep,
-          and run the command that the status shows.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          else if eq $labels.code "HF-MIRROR-MISSING" }}`holdfast volume protect NAME
+          --mirror PEER` sends the volume to a second copy, and leaves the old one
+          unchanged; delete that at the peer when you no longer need it. `holdfast
+          volume protect NAME --mirror none` accepts that it has no mirror. To use
+          the old copy instead, delete the restored volume, and run `holdfast mirror
+          promote NAME --force` at the peer.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
           }}Run or repeat `holdfast network encrypt`. A single machine first needs
           `holdfast invite --ttl 1s`.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY"
           }}If the OSDs are files, move them to disks: `holdfast osd move-to-disks
@@ -1145,13 +1156,19 @@ spec:
           "HF-BACKUP-LOCAL" }}Add a target on another disk or at another site, and
           run `holdfast volume protect NAME --to TARGET`. On Kubernetes, change spec.repository.
           If the system disk is meant, repeat `holdfast backup target add` with --system-disk.{{ "{{" }}
-          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Restore the bucket from a
-          backup under another name.{{ "{{" }} else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s
-          documentation describes each check on its page "Health checks".{{ "{{" }} else if
-          eq $labels.code "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ "{{" }} else
-          if eq $labels.code "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To
-          keep a pool as it is instead, run `ceph osd pool set POOL nosizechange true`.
-          On Kubernetes, approve the plan in the pool''s status, or set its `replicated.size`.{{ "{{" }}
+          else if eq $labels.code "HF-BUCKET-DAMAGED" }}Run `holdfast backup restore
+          NAME --as NEW`, and point the clients to the new bucket. Copy the objects
+          that are newer than the backup by their keys. Ceph cannot delete the damaged
+          bucket until it has all shards, which are the objects .dir.ID.0, .dir.ID.1
+          and so on in the index pool. Add each missing one with `rados -p default.rgw.buckets.index
+          create .dir.ID.N`, and run `holdfast bucket delete NAME` at once, because
+          the bucket then looks intact without that shard''s objects. Their space
+          is not freed.{{ "{{" }} else if eq $labels.code "HF-CEPH-OTHER" }}Ceph''s documentation
+          describes each check on its page "Health checks".{{ "{{" }} else if eq $labels.code
+          "HF-CLUSTER-DOWN" }}`holdfast up --data-dir DIR`{{ "{{" }} else if eq $labels.code
+          "HF-COPIES-FEW" }}Run `holdfast pool raise --yes`. To keep a pool as it
+          is instead, run `ceph osd pool set POOL nosizechange true`. On Kubernetes,
+          approve the plan in the pool''s status, or set its `replicated.size`.{{ "{{" }}
           else if eq $labels.code "HF-DAEMON-CRASHED" }}Read the crash report. Then
           run `ceph crash archive-all` to clear the warning.{{ "{{" }} else if eq $labels.code
           "HF-DAEMON-DOWN" }}The supervisor restarts a daemon that has exited. Kill
@@ -1177,8 +1194,12 @@ spec:
           services read it again at the next request.{{ "{{" }} else if eq $labels.code "HF-MEMORY-LOW"
           }}Add memory, or give Ceph more of it with `holdfast up --memory SIZE`.
           Then run `holdfast down` and `holdfast up` (docs/guides/settings.md).{{ "{{" }}
-          else if eq $labels.code "HF-MIRROR-MISSING" }}Decide which data to keep,
-          and run the command that the status shows.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
+          else if eq $labels.code "HF-MIRROR-MISSING" }}`holdfast volume protect NAME
+          --mirror PEER` sends the volume to a second copy, and leaves the old one
+          unchanged; delete that at the peer when you no longer need it. `holdfast
+          volume protect NAME --mirror none` accepts that it has no mirror. To use
+          the old copy instead, delete the restored volume, and run `holdfast mirror
+          promote NAME --force` at the peer.{{ "{{" }} else if eq $labels.code "HF-NETWORK-UNENCRYPTED"
           }}Run or repeat `holdfast network encrypt`. A single machine first needs
           `holdfast invite --ttl 1s`.{{ "{{" }} else if eq $labels.code "HF-NO-REDUNDANCY"
           }}If the OSDs are files, move them to disks: `holdfast osd move-to-disks
