@@ -47,7 +47,9 @@ type mountRecord struct {
 }
 
 // isUnmounting reports whether the last mount is gone, and the volume could not be detached.
-func (m mountRecord) isUnmounting() bool { return len(m.Targets) == 0 && (m.ID != "" || m.Device != [2]int{}) }
+func (m mountRecord) isUnmounting() bool {
+	return len(m.Targets) == 0 && (m.ID != "" || m.Device != [2]int{})
+}
 
 const mountsFile = "mounts.json"
 

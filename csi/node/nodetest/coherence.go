@@ -70,7 +70,7 @@ func exercise(t *testing.T, paths ...string) {
 	for _, path := range paths {
 		files = append(files, openUntilCleanup(t, path, 0), openUntilCleanup(t, path, syscall.O_DIRECT))
 	}
-	random := rand.New(rand.NewPCG(tier.Seed(t, "HOLDFAST_FSX_SEED"), 0)) //nolint:gosec // the seed must repeat a run
+	random := rand.New(rand.NewPCG(tier.Seed(t, "HOLDFAST_FSX_SEED"), 0))
 	var model []byte
 	resize := func(size int) {
 		model = append(model[:min(size, len(model))], make([]byte, max(0, size-len(model)))...)
