@@ -93,20 +93,28 @@ stayDirty; scatter 12; powerCut`)
 func TestAnOutdatedParityLogOfTheReleasedVersionIsRescued(t *testing.T) {
 	tier.Long(t)
 	b, script := releasedRAID5(t)
+	for range 3 {
+		b.disk(384) // they make a second RAID5
+	}
 	b.script(script + `
 scatter 300
-plan grow media --step add:HF-0004 --out "$DIR/grow.json" > /dev/null
-plan run "$DIR/grow.json" --token serial.HF-0004 > /dev/null
+plan grow media --step add:HF-0006,HF-0007,HF-0008 --out "$DIR/grow.json" > /dev/null
+plan run "$DIR/grow.json" --token serial.HF-0006,serial.HF-0007,serial.HF-0008 > /dev/null
 stayDirty; scatter 12; powerCut`)
-	const udev = "for member in /dev/ubd[a-d]1; do mdadm --incremental $member || true; done\n"
+	const udev = "for member in /dev/ubd?[12]; do mdadm --incremental $member || true; done\n"
 	modules := b.machine.Modules
 	b.machine.Modules = slices.DeleteFunc(slices.Clone(modules), func(name string) bool { return name == "raid456" })
 	b.machine.Parameters = []string{"module_blacklist=raid456"}
-	b.script(agentTools + udev + "mdadm --examine /dev/ubda1 | grep PPL; not plan activate media; sync; echo SCRIPT-OK")
+	b.script(agentTools + udev + `
+logs() { mdadm --examine /dev/ubd?[12] | grep -c 'PPL :' || true; }
+[ "$(logs)" = 9 ]
+not plan activate media
+[ "$(logs)" = 0 ]
+sync; echo SCRIPT-OK`)
 	b.machine.Modules, b.machine.Parameters = modules, nil
 	b.script(agentTools + udev + "plan activate media" + sameFile + `
-until [ "$(cat /sys/block/md127/md/sync_action)" = idle ]; do sleep 0.2; done
+while grep -qv idle /sys/block/md*/md/sync_action; do sleep 0.2; done
 plan activate media
-[ "$(cat /sys/block/md127/md/consistency_policy)" = bitmap ]
+not grep -v bitmap /sys/block/md*/md/consistency_policy
 echo SCRIPT-OK`)
 }

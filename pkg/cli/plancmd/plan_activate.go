@@ -14,8 +14,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 )
 
-const writeHoleRisk = "If the missing disk still works, reconnect it and repeat the command: then nothing is lost.\n" +
-	"Without it, md computes its data from parity that may be incomplete. That can damage the files that were being written,\n" +
+const writeHoleRisk = "If the disk went missing with the power cut and still works, reconnect it and repeat the command: then nothing\n" +
+	"is lost. A disk that left the array earlier is outdated, and does not help.\n" +
+	"Without the disk, md computes its data from parity that may be incomplete. That can damage the files that were being written,\n" +
 	"and older files that are stored in the same stripes. No program can tell which files these are.\n"
 
 func planActivate() *cobra.Command {

@@ -59,8 +59,12 @@ func (t Tool) AssembleDirty(ctx context.Context, name, uuid string, devices []st
 func (t Tool) IsDirtyDegraded(devices []string) bool { return isDirtyDegraded(freshMembers(devices)) }
 
 // assemble never lets the kernel replay a partial parity log. Without the log, an array that was not stopped cleanly is resynced in full.
+// That needs all members, so otherwise only AssembleDirty removes the log.
 func (t Tool) assemble(ctx context.Context, name, uuid string, devices []string, options ...string) error {
 	if slices.ContainsFunc(readMembers(devices), func(s memberState) bool { return s.hasLog }) {
+		if t.IsDirtyDegraded(devices) && !slices.Contains(options, "--force") {
+			return ErrDirtyDegraded
+		}
 		options = append(options, "--update=no-ppl")
 	}
 	args := append([]string{"--assemble", t.node(name, uuid), "--uuid=" + uuid}, devices...)

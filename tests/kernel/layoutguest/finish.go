@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/disk/filesystem"
 	"github.com/holdfast-storage/holdfast/pkg/disk/lvm"
+	"github.com/holdfast-storage/holdfast/pkg/disk/md"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 	"github.com/holdfast-storage/holdfast/tests/kernel/layoutrun"
 )
@@ -66,18 +67,18 @@ func (g *guest) finish(ctx context.Context) error {
 
 // array scrubs an array and reports its geometry.
 func (g *guest) array(ctx context.Context, want stack.Array) error {
-	a, err := g.machine.MD.Find(want.UUID)
-	if err != nil {
+	var a md.Array
+	isIdle := func() (_ bool, err error) {
+		a, err = g.machine.MD.Find(want.UUID)
+		return err == nil && !a.Busy(), err
+	}
+	if err := wait.Until(ctx, 100*time.Millisecond, isIdle); err != nil { // md resyncs after a power cut
 		return err
 	}
 	if err := g.machine.MD.Scrub(a); err != nil {
 		return err
 	}
-	err = wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-		a, err = g.machine.MD.Find(want.UUID)
-		return err == nil && !a.Busy(), err
-	})
-	if err != nil {
+	if err := wait.Until(ctx, 100*time.Millisecond, isIdle); err != nil {
 		return err
 	}
 	g.report.Arrays = append(g.report.Arrays, layoutrun.Array{

@@ -49,23 +49,22 @@ func (m *Machine) Activate(ctx context.Context, s stack.Stack) error {
 	return nil
 }
 
-func (m *Machine) startArrays(ctx context.Context, s stack.Stack) error {
+// startArrays continues after a failure, because even a failed assembly removes a parity log that would crash the kernel at the next boot.
+func (m *Machine) startArrays(ctx context.Context, s stack.Stack) (failed error) {
 	for _, a := range s.Arrays {
-		if err := m.stopUnfinished(ctx, a, s.Disks); err != nil {
-			return err
+		err := m.stopUnfinished(ctx, a, s.Disks)
+		if err == nil {
+			err = m.stopStale(ctx, a, s.Volume.Group)
 		}
-		if err := m.stopStale(ctx, a, s.Volume.Group); err != nil {
-			return err
+		if err == nil {
+			err = m.start(ctx, a, s.Disks)
 		}
-		err := m.start(ctx, a, s.Disks)
-		if errors.Is(err, md.ErrDirtyDegraded) {
-			return fmt.Errorf("%w: reconnect the disk; if it is lost, run `holdfast plan activate %s` and confirm", err, shell.Quote(s.Name))
-		}
-		if err != nil {
-			return err
-		}
+		failed = errors.Join(failed, err)
 	}
-	return nil
+	if errors.Is(failed, md.ErrDirtyDegraded) {
+		return fmt.Errorf("%w: run `holdfast plan activate %s`, which explains the risk and asks", failed, shell.Quote(s.Name))
+	}
+	return failed
 }
 
 // saveEventCount saves an array's event count, if the array is running.

@@ -33,17 +33,18 @@ func (m *Machine) assemble(ctx context.Context, want stack.Array, devices []stri
 		return stale
 	}
 	err := m.MD.Assemble(ctx, want.Name, want.UUID, devices)
-	if !errors.Is(err, md.ErrMissing) {
-		return err
+	if errors.Is(err, md.ErrMissing) {
+		degraded := m.MD.AssembleWithout(ctx, want.Name, want.UUID, devices)
+		// mdadm has one exit status for refused members and for missing ones.
+		if degraded != nil && !errors.Is(degraded, md.ErrOldKernel) && !errors.Is(degraded, md.ErrDirtyDegraded) {
+			return errors.Join(err, degraded)
+		}
+		err = degraded
 	}
-	degraded := m.MD.AssembleWithout(ctx, want.Name, want.UUID, devices)
-	switch isDirty := errors.Is(degraded, md.ErrDirtyDegraded); {
-	case isDirty && m.AcceptWriteHole:
+	if errors.Is(err, md.ErrDirtyDegraded) && m.AcceptWriteHole {
 		return m.assembleDirty(ctx, want, devices)
-	case isDirty, degraded == nil, errors.Is(degraded, md.ErrOldKernel): // mdadm has one exit status for refused members and for missing ones
-		return degraded
 	}
-	return errors.Join(err, degraded)
+	return err
 }
 
 // checkNotStale returns an error if the devices lack the newest writes.
