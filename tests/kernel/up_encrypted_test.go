@@ -12,6 +12,7 @@ ln -s /dev/ubdb /dev/disk/by-id/second
 
 const encryptedUpScript = encryptedUpTools + `
 not hf up --no-csi --encrypt --osds 1
+not hf up --no-csi --encrypt --agent=false --disk /dev/disk/by-id/first
 hf up --no-csi --encrypt --disk /dev/disk/by-id/first --disk /dev/disk/by-id/second
 printf 'a secret letter' | rados -p rbd put letter -
 ceph osd pool get rbd size | grep 'size: 2'

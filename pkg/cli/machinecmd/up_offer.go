@@ -27,7 +27,8 @@ func offerDisks(cmd *cobra.Command, dir string) error {
 			return err
 		}
 	}
-	if !cmd.Flags().Changed("disk") || cmd.Flags().Changed("encrypt") {
+	hasAgent, _ := cmd.Flags().GetBool("agent")
+	if !cmd.Flags().Changed("disk") || cmd.Flags().Changed("encrypt") || !hasAgent {
 		return nil
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "Encryption protects the data on a disk that is sold, returned or stolen alone, and cannot be added "+

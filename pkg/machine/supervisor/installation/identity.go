@@ -71,6 +71,9 @@ func (o *Options) setDefaults() error {
 	if o.encrypts() && len(o.Disks) == 0 {
 		return fault.New(fault.Invalid, "--encrypt needs a blank disk: add --disk. Without one, create volumes with --parameter encrypted=true")
 	}
+	if o.encrypts() && o.Agent != nil && !*o.Agent {
+		return fault.New(fault.Invalid, "--encrypt needs the agent, which opens the disks after each boot: omit --agent=false")
+	}
 	set(&o.OSDs, DefaultOSDs)
 	set(&o.OSDSize, DefaultOSDSize)
 	set(&o.Mons, DefaultMons)
