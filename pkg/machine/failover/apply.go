@@ -60,7 +60,9 @@ func (s Site) mount(
 		e.Changes = append(e.Changes, "mount at "+m.Path+map[bool]string{true: ", read-only"}[m.ReadOnly]+
 			map[bool]string{true: ", with setuid programs"}[m.AllowSetuid])
 		if !a.DryRun {
-			o := csiclient.MountOptions{Target: m.Path, Block: m.Block, ReadOnly: m.ReadOnly, Confined: m.Confined, AllowSetuid: m.AllowSetuid}
+			o := csiclient.MountOptions{
+				Target: m.Path, Block: m.Block, ReadOnly: m.ReadOnly, Confined: m.Confined, AllowSetuid: m.AllowSetuid, PageCache: m.PageCache,
+			}
 			err = errors.Join(err, client.Mount(ctx, v, o))
 		}
 	}

@@ -75,6 +75,7 @@ func (s Site) Mounts(v csiclient.Volume) (list []mirrorapi.Mount) {
 	for _, o := range csiclient.MountsOf(s.Dir, v.Driver, v.Name) {
 		list = append(list, mirrorapi.Mount{
 			Machine: s.Machine, Path: o.Target, Block: o.Block, ReadOnly: o.ReadOnly, Confined: o.Confined, AllowSetuid: o.AllowSetuid,
+			PageCache: o.PageCache,
 		})
 	}
 	slices.SortFunc(list, func(a, b mirrorapi.Mount) int { return cmp.Compare(a.Path, b.Path) })

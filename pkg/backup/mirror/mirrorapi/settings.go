@@ -30,6 +30,7 @@ type Mount struct {
 	ReadOnly    bool   `json:"read_only,omitempty"`
 	Confined    bool   `json:"confined,omitempty"`
 	AllowSetuid bool   `json:"allow_setuid,omitempty"`
+	PageCache   bool   `json:"page_cache,omitempty"`
 }
 
 // Consent is what the administrator allows a promotion to do with the settings.
