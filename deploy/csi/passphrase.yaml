@@ -15,7 +15,8 @@ spec:
         !params.?data.orValue({}).exists(key, key.contains('encryptionPassphrase'))
       messageExpression: >-
         'the namespace ' + oldObject.metadata.name + ' was kept, because it has the passphrase of encrypted volumes. Save the Secret ' +
-        params.metadata.name + ' elsewhere, and add the annotation holdfast.io/delete=yes to the namespace before you delete it again'
+        params.metadata.name + ' elsewhere first: `kubectl delete -k` also removes this guard, so a second run deletes the passphrase. ' +
+        'The annotation holdfast.io/delete=yes on the namespace allows the deletion too'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

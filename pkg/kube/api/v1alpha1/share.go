@@ -124,8 +124,8 @@ type ShareNFS struct {
 	// +kubebuilder:validation:MaxItems=100
 	// +kubebuilder:validation:items:MaxLength=49
 	Allow []string `json:"allow"`
-	// AllowPods confirms that the pods of all tenants may mount the share. Without it, a network that has the addresses of pods is refused,
-	// unless the Service has the type ClusterIP.
+	// AllowPods confirms that the pods of all tenants may mount the share. Without it, a new network that has the addresses of pods is
+	// refused, unless the Service has the type ClusterIP.
 	//
 	// +optional
 	AllowPods bool `json:"allowPods,omitempty"`

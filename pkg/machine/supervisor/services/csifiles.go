@@ -134,9 +134,9 @@ func (cc *CSIConfig) csiFiles(users map[string]config.Entity, cfg []byte) ([]csi
 			}
 		}
 	}
-	// A rescued cluster has lost the file, and its volumes may name any Secret.
+	// A rescued or a joining machine has no earlier file, but its cluster's volumes may name any Secret.
 	earlier, err := os.ReadFile(filepath.Join(cc.CSIDir(), "kubernetes.yaml"))
-	opening.AllNodesGetPassphrase = manifests.AllNodesGetPassphrase(earlier) || err != nil && cc.State.Formed
+	opening.AllNodesGetPassphrase = manifests.AllNodesGetPassphrase(earlier) || err != nil && (cc.State.Formed || cc.IsMember())
 	kubernetes, err := manifests.Manifest(manifests.Objects(cc.State.FSID, cfg, opening))
 	if err != nil {
 		return nil, err

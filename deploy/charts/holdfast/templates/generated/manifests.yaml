@@ -10746,8 +10746,8 @@ spec:
                     x-kubernetes-list-type: set
                   allowPods:
                     description: |-
-                      AllowPods confirms that the pods of all tenants may mount the share. Without it, a network that has the addresses of pods is refused,
-                      unless the Service has the type ClusterIP.
+                      AllowPods confirms that the pods of all tenants may mount the share. Without it, a new network that has the addresses of pods is
+                      refused, unless the Service has the type ClusterIP.
                     type: boolean
                   noRootSquash:
                     description: NoRootSquash gives the clients' root all rights, instead of those of nobody.
