@@ -85,6 +85,16 @@ func createFromImage(cmd *cobra.Command, c *csiclient.Client, request csiclient.
 
 // checkImage refuses an image that is outdated or does not match --fs, and prints notes about anything that may surprise the user.
 func (m *volumeFromImage) checkImage() error {
+	// This comes first, because neither --size nor --as-is, which RequireCurrent suggests, makes a truncated file system mountable.
+	if !m.request.Block {
+		if m.encrypted() {
+			return fault.New(fault.Unsupported, "an encrypted volume that is created from an image must be a raw block device: "+
+				"restore the image without encryption, then copy the files into an encrypted volume")
+		}
+		if err := checkFileSystem(m.image, m.request.Filesystem); err != nil {
+			return err
+		}
+	}
 	if err := imagecmd.RequireCurrent(m.cmd, m.image, int64(m.request.Bytes)); err != nil {
 		return err
 	}
@@ -93,14 +103,7 @@ func (m *volumeFromImage) checkImage() error {
 		notes = append(notes, fmt.Sprintf("the volume is a raw block device; for a mountable file system volume, use --fs %s", kind))
 	}
 	imagecmd.PrintNotes(m.cmd.ErrOrStderr(), notes)
-	switch {
-	case m.request.Block:
-		return nil
-	case m.encrypted():
-		return fault.New(fault.Unsupported, "an encrypted volume that is created from an image must be a raw block device: "+
-			"restore the image without encryption, then copy the files into an encrypted volume")
-	}
-	return checkFileSystem(m.image, m.request.Filesystem)
+	return nil
 }
 
 // withTimeout calls fn with the usual timeout. The copy itself has no timeout.
