@@ -31,8 +31,9 @@ func offerDisks(cmd *cobra.Command, dir string) error {
 	if !cmd.Flags().Changed("disk") || cmd.Flags().Changed("encrypt") || !hasAgent {
 		return nil
 	}
-	fmt.Fprintln(cmd.ErrOrStderr(), "Encryption protects the data on a disk that is sold, returned or stolen alone, and cannot be added "+
-		"later. The keys are on this machine's system disk: without `holdfast keys export`, all data is lost with that disk.")
+	fmt.Fprintln(cmd.ErrOrStderr(), "Encryption protects the data on a disk that is sold, returned or stolen without the machine, "+
+		"and cannot be added later. The keys are on this machine's system disk: "+
+		"without `holdfast keys export`, all data is lost with that disk.")
 	if console.AskYes(cmd, "Encrypt the disks?") {
 		return cmd.Flags().Set("encrypt", "true")
 	}

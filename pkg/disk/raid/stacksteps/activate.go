@@ -62,7 +62,8 @@ func (m *Machine) startArrays(ctx context.Context, s stack.Stack) (failed error)
 		failed = errors.Join(failed, err)
 	}
 	if errors.Is(failed, md.ErrDirtyDegraded) {
-		return fmt.Errorf("%w: run `holdfast plan activate %s`, which explains the risk and asks", failed, shell.Quote(s.Name))
+		return fmt.Errorf("%w: run `holdfast plan activate %s`, which explains the risk and asks for a confirmation",
+			failed, shell.Quote(s.Name))
 	}
 	return failed
 }

@@ -74,7 +74,7 @@ func (c *Controller) setPins(ctx context.Context, cluster client.ObjectKey, isWa
 	return errors.Join(errs...)
 }
 
-// withPins returns a node's annotations with or without those of a cluster. It never changes a value that somebody else has set.
+// withPins returns a node's annotations with or without those of a cluster. It never changes a value that Holdfast did not set.
 func withPins(before map[string]string, cluster string, isWanted bool) map[string]string {
 	after := map[string]string{}
 	maps.Copy(after, before)
