@@ -40,8 +40,8 @@ func All() []Setting {
 		{OnOSDs, "pools and OSDs", "", []string{
 			"pool create", "pool raise", "pool set", "osd prepare", "osd adopt", "osd grow", "osd remove", "osd replace", "osd move-to-disks",
 			"nodes drain",
-			"coordinator rebalance", "up --disk", "up --osds", "up --osd-size",
-			"join --disk", "join --osds", "join --osd-size", "rados", "rbd",
+			"coordinator rebalance", "up --disk", "up --encrypt", "up --osds", "up --osd-size",
+			"join --disk", "join --encrypt", "join --osds", "join --osd-size", "rados", "rbd",
 		}},
 		{OnOSDs, "mirrors, and the limits of their peers", "", []string{
 			"mirror promote", "mirror demote", "mirror release", "mirror unlock", "mirror set", "mirror remove",
