@@ -94,9 +94,13 @@ screenshots: ## take the pictures of the web page in docs/pictures; SHOTS=. INTO
 	@tests/deps.sh test
 	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
 
+# cgo's output names its sources by absolute path, and with -trimpath all checkouts share it. If the checkout that built it is gone, the
+# linter cannot read those files, and then reports generated files too. A flag without effect gives each checkout its own output.
+OWN_CGO = -gcflags=./pkg/ceph/...=-D=$(firstword $(shell pwd | cksum))
+
 lint: $(GOLANGCI_LINT) $(ACTIONLINT) ## run actionlint and golangci-lint, and look for known vulnerabilities
 	$(ACTIONLINT) .github/workflows/*.yaml
-	GOLANGCI_LINT_CACHE=$(LINTED) $(GOLANGCI_LINT) run ./...
+	GOFLAGS='$(GOFLAGS) $(OWN_CGO)' GOLANGCI_LINT_CACHE=$(LINTED) $(GOLANGCI_LINT) run ./...
 	@$(MAKE) --no-print-directory vuln
 
 vuln: $(GOVULNCHECK) ## look for known vulnerabilities (needs the vulnerability database)
