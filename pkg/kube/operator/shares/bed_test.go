@@ -115,6 +115,10 @@ func (b *bed) restart() {
 		Apply: func(ctx context.Context, object client.Object) error {
 			if service, ok := object.(*corev1.Service); ok {
 				service.Spec.ClusterIP = "10.96.0.9"
+				if old := new(corev1.Service); b.api.Get(ctx, client.ObjectKeyFromObject(service), old) == nil {
+					old.Spec = service.Spec
+					return b.step(func() error { return b.api.Update(ctx, old) })
+				}
 			}
 			return b.step(func() error { return client.IgnoreAlreadyExists(b.api.Create(ctx, object)) })
 		},

@@ -49,6 +49,10 @@ func (p *pass) identity() pki.Identity {
 	return pki.Identity{Role: pki.Share, Name: string(p.server)}
 }
 
+func (p *pass) isClusterIP() bool {
+	return p.service != nil && p.service.Spec.Type == corev1.ServiceTypeClusterIP
+}
+
 // serve returns why the server could not be configured. It continues after all problems that allow it, because they must prevent neither a
 // failover nor the revocation of a password.
 func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
@@ -72,7 +76,11 @@ func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := p.ensureService(ctx, wanted, s.Spec.Service); err != nil {
+	service := s.Spec.Service
+	if p.flaw != nil && p.isClusterIP() { // the stored networks were not checked for a load balancer
+		service.Type = corev1.ServiceTypeClusterIP
+	}
+	if err := p.ensureService(ctx, wanted, service); err != nil {
 		return err
 	}
 	if err := p.patchFinalizer(ctx, claim, controllerutil.AddFinalizer); err != nil {
@@ -110,7 +118,7 @@ func (p *pass) chooseShare(
 	if err == nil && wanted.NFS != nil && s.Spec.Service.Type != corev1.ServiceTypeClusterIP {
 		wanted.NFS.Except = networksOfNodes(p.cluster.Nodes, wanted.NFS.Allow)
 		var served []netip.Prefix
-		if stored != nil && stored.NFS != nil {
+		if stored != nil && stored.NFS != nil && !p.isClusterIP() {
 			served = stored.NFS.Allow
 		}
 		err = p.checkNoPodsAllowed(ctx, wanted.NFS, s.Spec.NFS, served)

@@ -76,6 +76,28 @@ func TestTheStatusWarnsOfANodesAddressAndOfAllowedPods(t *testing.T) {
 	}
 }
 
+func TestALoadBalancerIsRefusedWhileTheNetworkHasPods(t *testing.T) {
+	b := newBed(t, nil)
+	b.edit(func(s *v1alpha1.ShareSpec) {
+		s.Service.Type, s.NFS = corev1.ServiceTypeClusterIP, &v1alpha1.ShareNFS{Allow: []string{"172.16.0.0/12"}, ReadOnly: true}
+	})
+	b.must(b.api.Create(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "tenant"}, Status: corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: "172.20.0.7"}}},
+	}))
+	b.addPod("10.0.0.1")
+	b.settle()
+	for _, allowPods := range []bool{false, true} {
+		b.edit(func(s *v1alpha1.ShareSpec) { s.Service.Type, s.NFS.AllowPods = corev1.ServiceTypeLoadBalancer, allowPods })
+		b.settle()
+		var service corev1.Service
+		b.must(b.api.Get(t.Context(), b.serverKey(), &service))
+		ready := meta.FindStatusCondition(b.share().Status.Conditions, v1alpha1.Ready)
+		if (service.Spec.Type == corev1.ServiceTypeLoadBalancer) != allowPods || (ready.Reason == v1alpha1.ReasonInvalidSpec) == allowPods {
+			t.Errorf("allowPods is %t; the Service has the type %s; %+v", allowPods, service.Spec.Type, ready)
+		}
+	}
+}
+
 func TestAFullShareRaisesAHealthCheck(t *testing.T) {
 	b := newBed(t, nil)
 	b.addPod("10.0.0.1")
