@@ -1,4 +1,4 @@
-// Package deploy embeds the manifests that the operator applies.
+// Package deploy embeds the manifests that Holdfast's programs apply or print.
 package deploy
 
 import "embed"
@@ -9,6 +9,11 @@ import "embed"
 //
 //go:embed csi/attach.yaml csi/node.yaml csi/rbd/controller.yaml csi/cephfs/controller.yaml
 var CSI embed.FS
+
+// PassphrasePolicy is the admission policy that refuses to delete a namespace with the passphrase of encrypted volumes.
+//
+//go:embed csi/passphrase.yaml
+var PassphrasePolicy string
 
 // Names in the manifests that the caller may replace.
 const (

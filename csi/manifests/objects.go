@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-storage/holdfast/csi/kms"
+	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
@@ -158,9 +160,11 @@ func InNamespace(namespace string, objects []Object) []Object {
 	return objects
 }
 
-// Manifest encodes objects as a YAML file for kubectl.
+// Manifest encodes objects as a YAML file for kubectl. It starts with a copy of the policy that protects the passphrase: `kubectl delete
+// -k deploy/` removes the original, so without the copy a second run of that command would delete the namespace.
 func Manifest(objects []Object) ([]byte, error) {
-	var out bytes.Buffer
+	const policy = "holdfast-keep-passphrase"
+	out := bytes.NewBufferString(strings.ReplaceAll(deploy.PassphrasePolicy, policy, policy+"-with-secrets"))
 	for _, object := range objects {
 		data, err := yaml.Marshal(object)
 		if err != nil {

@@ -1,4 +1,5 @@
 # Refuses to delete the namespace while it has the passphrase of encrypted volumes. Retained volumes can never be read without it.
+# `kubectl delete -k` removes this policy too, so Holdfast's manifests with the Secrets have a copy of it under another name.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-keep-passphrase}
@@ -15,8 +16,7 @@ spec:
         !params.?data.orValue({}).exists(key, key.contains('encryptionPassphrase'))
       messageExpression: >-
         'the namespace ' + oldObject.metadata.name + ' was kept, because it has the passphrase of encrypted volumes. Save the Secret ' +
-        params.metadata.name + ' elsewhere first: `kubectl delete -k` also removes this guard, so a second run deletes the passphrase. ' +
-        'The annotation holdfast.io/delete=yes on the namespace allows the deletion too'
+        params.metadata.name + ' elsewhere first. Then annotate the namespace with holdfast.io/delete=yes, and delete it again'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

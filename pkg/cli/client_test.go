@@ -35,7 +35,11 @@ func TestImportForKubernetesPrintsObjectsAndStoresNothing(t *testing.T) {
 		t.Fatalf("%v; the directory has %v", err, entries)
 	}
 	objects := map[string]manifests.Object{}
-	for _, text := range strings.Split(out, "---\n")[1:] {
+	documents := strings.Split(out, "---\n")
+	if !strings.Contains(documents[1], "policyName: holdfast-keep-passphrase-with-secrets") {
+		t.Errorf("no policy protects the passphrase:\n%s", documents[1])
+	}
+	for _, text := range documents[2:] {
 		var o manifests.Object
 		if err := yaml.UnmarshalStrict([]byte(text), &o); err != nil || o.Metadata.Namespace != "storage" && o.Metadata.Name != "storage" {
 			t.Errorf("%v:\n%s", err, text)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/holdfast-storage/holdfast/csi/manifests"
 	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
@@ -99,9 +100,16 @@ func testPassphraseSurvives(t *testing.T, s server) {
 	s.kubectl(t, "", own, "patch", "secret", secret, `--patch={"stringData": {"encryptionPassphrase": "own"}}`)
 	s.expect(t, "has the passphrase", "", remove...)
 
-	if _, err := s.Kubectl(t.Context(), "", "delete", "--kustomize", repo+"/deploy", "--wait=false"); err == nil {
-		t.Error("kubectl does not report that it kept the namespace")
+	withSecrets := string(must(manifests.Manifest(nil))(t))
+	s.kubectl(t, withSecrets, "apply", "--filename=-")
+	for range 2 {
+		_, err := s.Kubectl(t.Context(), "", "delete", "--kustomize", repo+"/deploy", "--wait=false")
+		if !strings.Contains(fmt.Sprint(err), "has the passphrase") {
+			t.Errorf("kubectl does not report that it kept the namespace: %v", err)
+		}
+		s.expect(t, "holdfast-keep-passphrase-with-secrets", "", remove...)
 	}
+	s.kubectl(t, withSecrets, "delete", "--filename=-")
 	if phase := s.kubectl(t, "", "get", "namespace", deploy.Namespace, "--output=jsonpath={.status.phase}"); phase != "Active" {
 		t.Errorf("the namespace is %s", phase)
 	}
