@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/tests/harness/loop"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
@@ -66,5 +69,44 @@ func TestDeviceIsOverwrittenOnlyWithItsToken(t *testing.T) {
 	}
 	if got, err := os.ReadFile("backing"); err != nil || !bytes.HasPrefix(got, want) {
 		t.Errorf("the device contains another disk: %v", err)
+	}
+}
+
+func TestDeviceIsNotCopiedWhileItIsInUse(t *testing.T) {
+	tier.SystemAsRoot(t)
+	t.Chdir(t.TempDir())
+	device, _ := loop.Disk(t, 8<<20)
+	convert := func() error {
+		cmd := New(Streams{Out: io.Discard, Err: io.Discard}, "test")
+		cmd.SetArgs([]string{"image", "convert", device, "copy.vdi", "--from", "raw"})
+		return cmd.ExecuteContext(t.Context())
+	}
+	for name, flags := range map[string]int{"claimed, as by a mount": os.O_RDONLY | syscall.O_EXCL, "open for writing": os.O_RDWR} {
+		user, err := os.OpenFile(device, flags, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := convert(); !errors.Is(err, fault.Precondition) {
+			t.Errorf("a device that is %s: %v", name, err)
+		}
+		user.Close()
+	}
+	if err := convert(); err != nil {
+		t.Fatalf("an idle device: %v", err)
+	}
+
+	source, err := vdisk.Open(device, vdisk.Options{Format: vdisk.Raw})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	err = vdisk.Convert(t.Context(), source, vdisk.Target{Path: "mixed.vdi", Format: vdisk.VDI, Source: source}, func(_, _ int64) {
+		if writer, err := os.OpenFile(device, os.O_WRONLY|os.O_SYNC, 0); err == nil {
+			_, _ = writer.WriteString("new")
+			writer.Close()
+		}
+	})
+	if _, missing := os.Stat("mixed.vdi"); !errors.Is(err, fault.Precondition) || missing == nil {
+		t.Errorf("a device that is written during the conversion: %v; the target: %v", err, missing)
 	}
 }

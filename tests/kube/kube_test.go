@@ -80,6 +80,9 @@ func testMountAndWrite(t *testing.T, s *suite) {
 			t.Errorf("%s: the pod sees %d KiB, asked for 512 MiB", c.name, size)
 		}
 	}
+	if mount := sp.sh(t, "writer", "grep ' /cephfs ' /proc/mounts"); !strings.Contains(mount, "nosuid,nodev") {
+		t.Errorf("the shipped CephFS class allows setuid programs or device files: %s", mount)
+	}
 }
 
 // kib returns the size of the file system at path in KiB, as df shows it.

@@ -141,7 +141,7 @@ func systemParts() []part {
 				test("-race -timeout 30m", "./pkg/disk", "./pkg/machine/supervisor/..."),
 				test("-timeout 30m", "./pkg/control/preflight", "./pkg/disk/vdisk/inspect", "./tests/harness/loop", "./tests/run"),
 				test("-timeout 30m", "./csi/attach/...", "./pkg/base/process", "./pkg/machine/members"),
-				test("-timeout 30m -run Share|TestDeviceIsOverwritten", "./pkg/cli/...", "./pkg/disk/vdisk"), // their unit tests take minutes
+				test("-timeout 30m -run Share|TestDeviceIs", "./pkg/cli/...", "./pkg/disk/vdisk"), // their unit tests take minutes
 			},
 		},
 		{
