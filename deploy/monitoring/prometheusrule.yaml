@@ -93,11 +93,11 @@ spec:
           Then run `holdfast plan activate NAME`, or restart the agent.{{ else if
           eq $labels.code "HF-ARRAY-DOWN" }}Reconnect the missing disks, then run
           `holdfast plan activate STACK`. If a disk has died in a power cut, that
-          command explains the risk of starting without it, and asks.{{ else if eq
-          $labels.code "HF-VOLUME-DOWN" }}Stop the processes that use the mount point;
-          the volume is then reattached automatically. If it is not, run `holdfast
-          volume mount NAME PATH`. If you no longer need the mount, run `holdfast
-          volume umount NAME`.{{ end }}'
+          command explains the risk of starting without it, and requires a confirmation.{{
+          else if eq $labels.code "HF-VOLUME-DOWN" }}Stop the processes that use the
+          mount point; the volume is then reattached automatically. If it is not,
+          run `holdfast volume mount NAME PATH`. If you no longer need the mount,
+          run `holdfast volume umount NAME`.{{ end }}'
         impact: '{{ if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
           system cannot be used. The data is on the disks and is not modified.{{ else
           if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s

@@ -70,7 +70,7 @@ func UpCommand() *cobra.Command {
 	}
 	cmd.Flags().StringArray("disk", nil, "use this blank disk instead of a file: its ID in \"holdfast disks list\", WWN, serial number, "+
 		"name in /dev/disk/by-id or /dev/disk/by-path, or a loop device such as /dev/loop0; can be repeated")
-	cmd.Flags().Bool("encrypt", false, encryptUsage+"; on a terminal, a new cluster asks")
+	cmd.Flags().Bool("encrypt", false, encryptUsage+"; without this flag, the first start prompts on a terminal")
 	cmd.Flags().Bool("encrypt-network", true, "let a new cluster encrypt Ceph's traffic with other machines; --encrypt-network=false is "+
 		"faster on a network that you trust")
 	cmd.Flags().Bool("no-csi", false, "run only Ceph, without the CSI services")

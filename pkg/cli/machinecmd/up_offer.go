@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 )
 
-// offerDisks asks a user on a terminal where a new cluster stores its data, and whether to encrypt it, unless flags say so. The answers
-// become flags.
+// offerDisks prompts a user on a terminal for the disks of a new cluster and for their encryption, unless flags specify them. It stores
+// the choices in the flags.
 func offerDisks(cmd *cobra.Command, dir string) error {
 	if _, err := config.ReadIdentity(dir); !errors.Is(err, fault.NotFound) || !console.IsInteractive(cmd) {
 		return nil //nolint:nilerr // the start reports an unreadable directory

@@ -38,7 +38,7 @@ func stackTexts() map[Code]Text {
 			Impact:   "If one array is missing, the stack's volume cannot be used. The data is on the disks and is not modified.",
 			Diagnose: "`cat /proc/mdstat`. `holdfast disks list` shows which disks are present.",
 			Fix: "Reconnect the missing disks, then run `holdfast plan activate STACK`. If a disk has died in a power cut, that command " +
-				"explains the risk of starting without it, and asks.",
+				"explains the risk of starting without it, and requires a confirmation.",
 			Verify: "`holdfast agent status` shows no HF-ARRAY-DOWN.",
 		},
 		ArrayDegraded: {

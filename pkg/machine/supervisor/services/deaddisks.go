@@ -177,8 +177,8 @@ func findDisk(ctx context.Context, device string, is func(storage.Disk) bool) (s
 	return storage.Disk{}, false, err
 }
 
-// diskFault returns why an OSD's disk is dead, or "" if there is no evidence of that. A check without an answer returns the last
-// reason, because it is no evidence of a recovery either.
+// diskFault returns why an OSD's disk is dead, or "" if no check shows that. If a check is inconclusive, it returns the last reason,
+// because the disk may still be dead.
 func (oi *OSDInspector) diskFault(ctx context.Context, osd installation.OSDEntry, last string) (installation.DiskLabel, string) {
 	const gone = "is no longer in this machine"
 	label, known := oi.disks.labels[osd.UUID]

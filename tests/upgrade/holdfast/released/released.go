@@ -38,7 +38,7 @@ const Sixth = "0a2bc4acce92767ceedd2f9e88e394f92563399f"
 // Seventh is the commit of the seventh released version. That version introduced backups of buckets and the settings of mirrors.
 const Seventh = "59277f5e6b3ede686a68d31161844a46259ed819"
 
-// Latest is the only released version that may run beside the current programs.
+// Latest is the only released version that may run in one cluster with the current programs.
 const Latest = Seventh
 
 // All returns the commits of the released versions, oldest first.
