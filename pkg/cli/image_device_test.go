@@ -49,7 +49,7 @@ func TestDeviceIsOverwrittenOnlyWithItsToken(t *testing.T) {
 		}
 	}
 	own := New(Streams{Out: io.Discard, Err: io.Discard}, "test")
-	own.SetArgs([]string{"image", "convert", "backing", device, "--from", "raw", "--token", token})
+	own.SetArgs([]string{"image", "convert", "backing", device, "--from", "raw", "--as-is", "--token", token})
 	if err := own.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "would overwrite the source") {
 		t.Errorf("converting a loop device's own file to it: %v", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/holdfast-storage/holdfast/csi/manifests"
+	csiobjects "github.com/holdfast-storage/holdfast/csi/manifests"
 	"github.com/holdfast-storage/holdfast/deploy"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
@@ -100,7 +100,7 @@ func testPassphraseSurvives(t *testing.T, s server) {
 	s.kubectl(t, "", own, "patch", "secret", secret, `--patch={"stringData": {"encryptionPassphrase": "own"}}`)
 	s.expect(t, "has the passphrase", "", remove...)
 
-	withSecrets := string(must(manifests.Manifest(nil))(t))
+	withSecrets := string(must(csiobjects.Manifest(nil))(t))
 	s.kubectl(t, withSecrets, "apply", "--filename=-")
 	for range 2 {
 		_, err := s.Kubectl(t.Context(), "", "delete", "--kustomize", repo+"/deploy", "--wait=false")

@@ -87,7 +87,9 @@ func TestALoadBalancerIsRefusedWhileTheNetworkHasPods(t *testing.T) {
 	b.addPod("10.0.0.1")
 	b.settle()
 	for _, allowPods := range []bool{false, true} {
-		b.edit(func(s *v1alpha1.ShareSpec) { s.Service.Type, s.NFS.AllowPods = corev1.ServiceTypeLoadBalancer, allowPods })
+		b.edit(func(s *v1alpha1.ShareSpec) {
+			s.Service.Type, s.NFS.AllowPods = corev1.ServiceTypeLoadBalancer, allowPods
+		})
 		b.settle()
 		var service corev1.Service
 		b.must(b.api.Get(t.Context(), b.serverKey(), &service))
