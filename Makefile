@@ -23,10 +23,10 @@ GOLANGCI_LINT := $(TOOLS)/github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 ACTIONLINT    := $(TOOLS)/github.com/rhysd/actionlint/cmd/actionlint@v1.7.12/actionlint
 GOVULNCHECK   := $(TOOLS)/golang.org/x/vuln/cmd/govulncheck@v1.11.0/govulncheck
 
-.PHONY: help deps build deb dist release generate screenshots lint vuln test-unit test test-system test-long test-again bench demo demo-kube image image-index clean
+.PHONY: help deps build build-machine deb dist release generate screenshots lint vuln test-unit test test-system test-long test-again bench demo demo-kube image image-index clean
 
 ##@ Use
-demo: build ## bring a cluster up on this machine, make volumes, use them
+demo: build-machine ## bring a cluster up on this machine, make volumes, use them
 	@tests/deps.sh run
 	@tests/demo.sh
 
@@ -38,13 +38,15 @@ demo-kube: build ## a Ceph cluster and a shared registry on a real Kubernetes of
 deps: ## install all Debian packages that building, running and testing need
 	@tests/deps.sh test
 
-build: ## build bin/holdfast (static), bin/holdfastd and bin/holdfast-operator
+build: build-machine ## build bin/holdfast (static), bin/holdfastd and bin/holdfast-operator
+	go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast-operator ./cmd/holdfast-operator
+
+build-machine:
 	@tests/deps.sh build
 	CGO_ENABLED=0 go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
 	go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfastd ./cmd/holdfastd
-	go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast-operator ./cmd/holdfast-operator
 
-deb: build ## write a Debian package of both programs here; built on Debian 12, it is for 12 and 13
+deb: build-machine ## write a Debian package of both programs here; built on Debian 12, it is for 12 and 13
 	@tests/deps.sh deb
 	deploy/debian/build.sh $(DEB_VERSION) .
 
