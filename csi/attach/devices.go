@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -150,7 +149,7 @@ func (d *Devices) choose(ctx context.Context, img Image) (mounter, reason string
 	if missing := d.krbd.missingFeatures(img.Features); len(missing) > 0 {
 		return FuseLoop, "the kernel's rbd module does not support " + strings.Join(missing, ", "), nil
 	}
-	if img.Passphrase.Reveal() != "" && !d.kernelCrypt(ctx) {
+	if img.Passphrase.Reveal() != "" && !luks.IsInKernel(ctx, d.runner) {
 		return FuseLoop, "the kernel has no dm-crypt", nil
 	}
 	return Krbd, "the kernel supports rbd", nil
@@ -171,15 +170,6 @@ func (d *Devices) kernelRBD(ctx context.Context) bool {
 		return false
 	}
 	return d.krbd.available()
-}
-
-// kernelCrypt reports whether the kernel has dm-crypt.
-func (d *Devices) kernelCrypt(ctx context.Context) bool {
-	if _, err := os.Stat("/sys/module/dm_crypt"); err == nil {
-		return true
-	}
-	_, err := d.runner.Run(ctx, command.Cmd{Name: "modprobe", Args: []string{"dm_crypt"}})
-	return err == nil
 }
 
 // Describe returns how this node attaches images, for logs.

@@ -69,6 +69,15 @@ func Opened(id string) bool {
 	return err == nil
 }
 
+// IsInKernel reports whether the kernel has dm-crypt. It loads the module if necessary.
+func IsInKernel(ctx context.Context, run command.Runner) bool {
+	if _, err := os.Stat("/sys/module/dm_crypt"); err == nil {
+		return true
+	}
+	_, err := run.Run(ctx, command.Cmd{Name: "modprobe", Args: []string{"dm_crypt"}})
+	return err == nil
+}
+
 // Open exposes the decrypted data of device as Path(id), unless that is already open. The error is fault.Unsupported without dm-crypt.
 func Open(ctx context.Context, run command.Runner, device, id string, key storage.Secret, readOnly bool) error {
 	if Opened(id) {

@@ -31,13 +31,25 @@ func offerDisks(cmd *cobra.Command, dir string) error {
 	if !cmd.Flags().Changed("disk") || cmd.Flags().Changed("encrypt") || !hasAgent {
 		return nil
 	}
+	encrypt, err := askForEncryption(cmd)
+	if err != nil || !encrypt {
+		return err
+	}
+	return cmd.Flags().Set("encrypt", "true")
+}
+
+// askForEncryption has no default, because neither choice can be changed later.
+func askForEncryption(cmd *cobra.Command) (bool, error) {
 	fmt.Fprintln(cmd.ErrOrStderr(), "Encryption protects the data on a disk that is sold, returned or stolen without the machine, "+
 		"and cannot be added later. The keys are on this machine's system disk: "+
 		"without `holdfast keys export`, all data is lost with that disk.")
-	if console.AskYes(cmd, "Encrypt the disks?") {
-		return cmd.Flags().Set("encrypt", "true")
+	switch strings.ToLower(console.Prompt(cmd, "Encrypt the disks? [y/n] ")) {
+	case "y", "yes":
+		return true, nil
+	case "n", "no":
+		return false, nil
 	}
-	return cmd.Context().Err()
+	return false, fault.New(fault.Precondition, "no cluster was created: type y or n, or add --encrypt or --encrypt=false")
 }
 
 func chooseDisks(cmd *cobra.Command) error {

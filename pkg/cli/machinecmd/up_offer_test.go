@@ -3,6 +3,7 @@ package machinecmd
 import (
 	"errors"
 	"os"
+	"strconv"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/tests/harness/terminal"
 )
+
+func commandOn(t *testing.T, tty *os.File) *cobra.Command {
+	cmd := &cobra.Command{}
+	cmd.SetContext(t.Context())
+	cmd.SetIn(tty)
+	cmd.SetOut(tty)
+	cmd.SetErr(tty)
+	return cmd
+}
+
+func TestUpNeedsAClearChoiceOfEncryption(t *testing.T) {
+	for typed, want := range map[string]string{"Yes\n": "true", "n\n": "false", "\n": "refused", "maybe\n": "refused", "\x04": "refused"} {
+		got := "refused"
+		screen, err := terminal.Run(t, typed, func(tty *os.File) error {
+			encrypt, err := askForEncryption(commandOn(t, tty))
+			if err == nil {
+				got = strconv.FormatBool(encrypt)
+			}
+			return err
+		})
+		if got != want {
+			t.Errorf("%q: %s, %v\n%s", typed, got, err, screen)
+		}
+	}
+}
 
 func TestUpOffersBlankDisks(t *testing.T) {
 	three := []storage.Disk{{ID: "A"}, {ID: "B"}, {ID: "C"}}
@@ -23,12 +49,7 @@ func TestUpOffersBlankDisks(t *testing.T) {
 	} {
 		got := ""
 		screen, err := terminal.Run(t, c.typed+"\n", func(tty *os.File) error {
-			cmd := &cobra.Command{}
-			cmd.SetContext(t.Context())
-			cmd.SetIn(tty)
-			cmd.SetOut(tty)
-			cmd.SetErr(tty)
-			chosen, err := askForDisks(cmd, c.blank)
+			chosen, err := askForDisks(commandOn(t, tty), c.blank)
 			for _, d := range chosen {
 				got += string(d.ID)
 			}

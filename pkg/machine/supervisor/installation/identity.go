@@ -11,6 +11,8 @@ import (
 	"strings"
 	"uuid"
 
+	"github.com/holdfast-storage/holdfast/csi/luks"
+	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/control/preflight"
@@ -196,7 +198,8 @@ func (s *State) ChangeListen(address string) error {
 	return nil
 }
 
-// CheckStores checks that the disks of a new state are blank, and that there is space for its files. It returns a note for the user.
+// CheckStores checks that the disks of a new state are blank and can be encrypted, and that there is space for its files. It returns a note
+// for the user.
 func (s *State) CheckStores(ctx context.Context, o Options) (note string, err error) {
 	identities, err := checkBlankDisks(ctx, o.Disks)
 	if err != nil && s.Member == "" {
@@ -204,6 +207,10 @@ func (s *State) CheckStores(ctx context.Context, o Options) (note string, err er
 	}
 	if err != nil {
 		return "", err
+	}
+	if s.HasEncryptedOSDs() && !luks.IsInKernel(ctx, command.System{}) {
+		return "", fault.New(fault.Unsupported, "--encrypt needs the kernel's module dm_crypt, which cannot be loaded, so no disk was changed: "+
+			"install a kernel that has it, or use --encrypt=false")
 	}
 	for i, identity := range identities { // every disk is an OSD, in this order
 		s.OSDs[i].DiskID = identity
