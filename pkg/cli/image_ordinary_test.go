@@ -62,6 +62,7 @@ func TestOrdinaryImagesAreNotMisread(t *testing.T) {
 		{"image convert router.img router.vdi", true, "a partition extends past the end of the disk"},
 		{"image convert router.img router.vdi --size 16MiB", true, "a partition extends past the end of the disk"},
 		{"image convert router.img router.vdi --size 32MiB", false, "created"},
+		{"image grow router.img --size 32MiB --dry-run", false, "before the growth, a partition extends past the end of the disk"},
 		{"image import router.img rbd:rbd/vm", true, "a partition extends past the end of the disk"},
 		{"image check start.img", true, "a partition extends past the end of the disk"},
 		{"image convert whole.img whole.vdi", true, "the ext4 file system extends past the end of the disk"},

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/diskgrow"
+	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/inspect"
 )
 
 // imageGrowth is the JSON output of `image grow`. Sizes are in bytes.
@@ -83,6 +84,9 @@ func (g *imageGrowFlags) growDisk(r *imageGrowth) error {
 		}
 		if err := i.CanGrow(r.After); err != nil {
 			return err
+		}
+		if err := inspect.CheckComplete(i, 0); err != nil { // afterwards, zeros hide the missing part from `image check`
+			r.Notes = append(r.Notes, fmt.Sprintf("%s: before the growth, %v. The missing part reads as zeros", i.Path, err))
 		}
 		return diskgrow.CheckFinished(i, i.Path)
 	})
