@@ -14,6 +14,7 @@ import (
 
 // admit returns the options of a further mount, or an error if they conflict with those of the volume's mounts.
 func (m mountRecord) admit(v Volume, o MountOptions) (MountOptions, error) {
+	at := strings.Join(m.Targets, ", ")
 	switch {
 	case o.PageCache && v.Driver != storage.CephFS:
 		return o, fault.New(fault.Invalid, "volume %s is an rbd volume, which always has the page cache: omit that option", v.Name)
@@ -22,19 +23,19 @@ func (m mountRecord) admit(v Volume, o MountOptions) (MountOptions, error) {
 		return o, nil
 	case m.Block != o.Block || m.ReadOnly != o.ReadOnly:
 		return o, fault.New(fault.Precondition,
-			"volume %s is mounted at %v with different options (block=%v, read-only=%v): unmount it there first",
-			v.Name, m.Targets, m.Block, m.ReadOnly)
+			"volume %s is mounted at %s with different options (block=%v, read-only=%v): unmount it there first",
+			v.Name, at, m.Block, m.ReadOnly)
 	case o.AllowSetuid && !m.allowsSetuid():
-		return o, fault.New(fault.Precondition, "volume %s is mounted at %v with nosuid,nodev: unmount it there first", v.Name, m.Targets)
+		return o, fault.New(fault.Precondition, "volume %s is mounted at %s with nosuid,nodev: unmount it there first", v.Name, at)
 	case o.PageCache && !m.PageCache:
-		return o, fault.New(fault.Precondition, "volume %s is mounted at %v without the page cache: unmount it there first", v.Name, m.Targets)
+		return o, fault.New(fault.Precondition, "volume %s is mounted at %s without the page cache: unmount it there first", v.Name, at)
 	case o.Temporary || m.Confined && m.find(o.Target) != "": // the command may repair a mount of the web page
 		o.Confined = m.Confined
 	case m.Confined && !o.Confined && m.Temporary:
 		return o, fault.New(fault.Busy, "the web page is restoring files into volume %s, or reading it: wait for that", v.Name)
 	case m.Confined != o.Confined:
-		return o, fault.New(fault.Precondition, "volume %s is mounted at %v, and the web page and the commands cannot both mount a "+
-			"volume: unmount it there first", v.Name, m.Targets)
+		return o, fault.New(fault.Precondition, "volume %s is mounted at %s, and the web page and the commands cannot both mount a "+
+			"volume: unmount it there first", v.Name, at)
 	}
 	o.AllowSetuid, o.PageCache = m.allowsSetuid(), m.PageCache
 	return o, nil

@@ -1,5 +1,5 @@
 # Refuses to delete the namespace while it has the passphrase of encrypted volumes. Retained volumes can never be read without it.
-# `kubectl delete -k` removes this policy too, so Holdfast's manifests with the Secrets have a copy of it under another name.
+# It is installed twice: with the driver, and under another name with the Secrets, where `kubectl delete -k` does not remove it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-keep-passphrase}

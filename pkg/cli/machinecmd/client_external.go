@@ -22,9 +22,10 @@ func clientExternalCommand() *cobra.Command {
 		Use:   "external",
 		Short: "Prepare a Ceph cluster that Holdfast does not run for the CSI driver on Kubernetes",
 		Long: "Run this where the program `ceph` reaches that cluster as an administrator. The command creates two users with caps for the " +
-			"given pools and file systems, the pool .holdfast, and the subvolume group csi. It prints the ConfigMap and the Secrets for " +
-			"`kubectl apply`, with the users' keys.\n\nRepeat it to add a pool or a file system. Existing keys and caps stay. If " +
-			"the users exist, the command prints only the namespace, so that it replaces no ConfigMap that volumes depend on.",
+			"given pools and file systems, the pool .holdfast, and the subvolume group csi. It prints the namespace, the ConfigMap, " +
+			"the Secrets with the users' keys, and a policy that protects them, for `kubectl apply`." +
+			"\n\nRepeat it to add a pool or a file system. Existing keys and caps stay. If " +
+			"the users exist, the command prints only the namespace and the policy, so that it replaces no ConfigMap that volumes depend on.",
 		Example: "  holdfast client external --pool rbd --filesystem cephfs | kubectl apply -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -34,8 +34,8 @@ func clientImportCommand() *cobra.Command {
 		Short: "Make this machine or a Kubernetes cluster a client",
 		Long: "FILE comes from `holdfast client export`; - reads standard input. The command checks that the cluster accepts the keys, stores " +
 			"them in --data-dir, and starts the services for volumes. From then on, `holdfast volume`, `status`, `up` and `down` work on this " +
-			"machine.\n\nWith --kubernetes, the command changes nothing on this machine. It prints the ConfigMap and the Secrets for the CSI " +
-			"driver, for `kubectl apply`.",
+			"machine.\n\nWith --kubernetes, the command changes nothing on this machine. It prints the CSI driver's namespace, ConfigMap and " +
+			"Secrets, and a policy that protects their passphrase, for `kubectl apply`.",
 		Example: "  holdfast client import laptop.client.json\n  holdfast client import lab.client.json --kubernetes | kubectl apply -f -",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
