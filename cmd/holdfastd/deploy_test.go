@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/tests/harness/manual"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const nodeFiles = "../../deploy/node"
@@ -45,9 +46,7 @@ func TestTheUnitIsOneThatSystemdTakes(t *testing.T) {
 		t.Fatal("it starts something else")
 	}
 	knows(t, strings.Fields(start[1])[1:])
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("needs systemd-analyze: apt-get install systemd")
-	}
+	tier.NeedPrograms(t, "systemd-analyze")
 	program, err := os.Executable() // systemd requires the program to exist
 	if err != nil {
 		t.Fatal(err)

@@ -122,7 +122,7 @@ func FuzzUnwrap(f *testing.F) {
 	f.Add("AQ==")
 	f.Fuzz(func(t *testing.T, text string) {
 		if len(text) > 40 { // every longer input would cost a key derivation
-			t.Skip()
+			return
 		}
 		if _, err := (Config{}).Keyring(map[string]string{Passphrase: "p"}).Unwrap(t.Context(), Wrapped{Default, text}); err == nil {
 			t.Errorf("%q opened", text)

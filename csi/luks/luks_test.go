@@ -3,23 +3,17 @@ package luks_test
 import (
 	"bytes"
 	"errors"
-	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/csi/luks"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestAHeaderIsOfItsKeyAndFitsInFrontOfTheData(t *testing.T) {
-	if _, err := exec.LookPath("cryptsetup"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("cryptsetup is missing")
-	}
+	tier.NeedPrograms(t, "cryptsetup")
 	one, err := luks.Header(t.Context(), command.System{}, storage.NewSecret("key"))
 	if err != nil {
 		t.Fatal(err)

@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestAnXFSIsMadeWithoutWhatTheKernelDoesNotKnow(t *testing.T) {
@@ -40,12 +40,7 @@ func TestAnXFSIsMadeWithoutWhatTheKernelDoesNotKnow(t *testing.T) {
 }
 
 func TestMkfsXFSTakesWhatIsLeftOutBesideTheUsersOptions(t *testing.T) {
-	if _, err := exec.LookPath("mkfs.xfs"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("xfsprogs is missing")
-	}
+	tier.NeedPrograms(t, "mkfs.xfs")
 	device := filepath.Join(t.TempDir(), "device")
 	if err := os.WriteFile(device, nil, 0o600); err != nil {
 		t.Fatal(err)

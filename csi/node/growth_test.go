@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // runner adapts a function to command.Runner.
@@ -70,12 +70,7 @@ func TestAllOfAnExt4IsCheckedOnlyWhereItCannotGrowMounted(t *testing.T) {
 
 // mke2fs omits the last block group if it would be too short. Such a file system cannot grow further.
 func TestWhatMke2fsLeavesUnusedIsNoRoomToGrow(t *testing.T) {
-	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("e2fsprogs is missing")
-	}
+	tier.NeedPrograms(t, "mkfs.ext4")
 	fs := filesystems{run: command.System{}}
 	const group = 128 * storage.MiB
 	// block group 243 = 3^5 holds a copy of the superblock

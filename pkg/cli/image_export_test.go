@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // exportBed is a data directory with services backed by the fake cluster, and a folder for the exported files.
@@ -142,11 +143,11 @@ func TestExportWithoutSpaceIsRefusedAndLeavesNothing(t *testing.T) {
 	b := newExportBed(t, fake, imageiotest.Telling(fake.Dialer(), full))
 	var fs unix.Statfs_t
 	if err := unix.Statfs(b.folder, &fs); err != nil || fs.Blocks == 0 {
-		t.Skip("the file system does not say what is free:", err)
+		tier.Missing(t, "needs a file system that reports its free space")
 	}
 	size := int64(fs.Bavail) * fs.Frsize / 4 * 3 >> 20 << 20
 	if size < 16<<20 || size > 8<<40 {
-		t.Skip("not the file system for it: three quarters of what is free are", storage.Bytes(size))
+		tier.Missing(t, "needs a file system with 22 MiB to 10 TiB of free space")
 	}
 	if err := b.images.Create(t.Context(), "large", ceph.ImageSpec{Size: storage.Bytes(size)}); err != nil {
 		t.Fatal(err)

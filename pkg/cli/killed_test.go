@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // fileSteps are the system calls that rename, remove, truncate or sync files.
@@ -75,7 +77,7 @@ func startTraced(t *testing.T, cmd *exec.Cmd) (pid int) {
 	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Ptrace: true, Setpgid: true}
 	if err := cmd.Start(); err != nil {
-		t.Skip("this process cannot trace another:", err)
+		tier.Missing(t, "needs ptrace: "+err.Error())
 	}
 	tracee := cmd.Process.Pid
 	var status unix.WaitStatus

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph/release"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kernel"
 	"github.com/holdfast-storage/holdfast/tests/kernel/handover"
 )
@@ -20,10 +21,7 @@ import (
 // target, so they have serial numbers and world-wide names.
 func TestDisks(t *testing.T) {
 	if missing := missingForDisks(); missing != "" {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs " + missing)
-		}
-		t.Skip("needs " + missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit+2*time.Minute)
 	defer cancel()
@@ -76,10 +74,7 @@ func TestAnEncryptedOSD(t *testing.T) {
 		if missing == "" {
 			continue
 		}
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs " + missing)
-		}
-		t.Skip("needs " + missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit+2*time.Minute)
 	defer cancel()

@@ -24,10 +24,7 @@ import (
 // new size.
 func TestImages(t *testing.T) {
 	if missing := missingForDisks(); missing != "" {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs " + missing)
-		}
-		t.Skip("needs " + missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()

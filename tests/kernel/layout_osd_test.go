@@ -78,10 +78,7 @@ echo SCRIPT-OK
 func TestAnOSDOnAStack(t *testing.T) {
 	tier.Long(t)
 	if missing := kernel.Missing(); missing != "" {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs " + missing)
-		}
-		t.Skip("needs " + missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	b := newBench(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute) // each script has its own, shorter limit

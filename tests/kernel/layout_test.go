@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kernel"
 	"github.com/holdfast-storage/holdfast/tests/kernel/layoutrun"
 )
@@ -36,12 +37,8 @@ func needLayouts(t *testing.T) {
 	if os.Geteuid() != 0 {
 		missing = append(missing, "(and root)")
 	}
-	switch {
-	case len(missing) == 0:
-	case os.Getenv("CI") == "true":
-		t.Fatal("needs", missing)
-	default:
-		t.Skip("needs ", missing)
+	if len(missing) > 0 {
+		tier.Missing(t, fmt.Sprint("needs ", missing))
 	}
 }
 

@@ -2,7 +2,6 @@ package kernel_test
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -98,10 +97,7 @@ echo SCRIPT-OK
 func TestOSDsOfANodeOfPods(t *testing.T) {
 	tier.Long(t)
 	if missing := kernel.Missing() + missingForDisks(); missing != "" {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs " + missing)
-		}
-		t.Skip("needs " + missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)
 	defer cancel()

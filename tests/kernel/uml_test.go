@@ -24,10 +24,7 @@ import (
 // cluster on the host's side of a tap device.
 func TestNodeThroughTheKernelsClients(t *testing.T) {
 	if missing := kernel.Missing(); missing != "" {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs " + missing)
-		}
-		t.Skip("needs " + missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit+8*time.Minute)
 	defer cancel()
@@ -106,7 +103,7 @@ func (l *lab) turnOffEncryption(t *testing.T, ctx context.Context) {
 func TestNodesWhoseKernelKnowsOlderKeysOnly(t *testing.T) {
 	tier.Long(t) // like all tests of one release's clients on another release's cluster
 	if missing := kernel.Missing(); missing != "" {
-		realceph.Missing(t, "needs "+missing)
+		tier.Missing(t, "needs "+missing)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit+8*time.Minute)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -50,7 +51,7 @@ func runAll(m *testing.M) int {
 	if err != nil {
 		whySkip = err.Error()
 		fmt.Fprintln(os.Stderr, "SKIPPED: tests/kube:", err)
-		if os.Getenv("CI") == "true" {
+		if tier.IsCI() {
 			fmt.Fprintln(os.Stderr, "in CI that is a failure")
 			return 1
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func must(t *testing.T, err error) {
@@ -113,8 +114,8 @@ func withStages(t *testing.T, test func(*testing.T, *bed)) {
 	t.Parallel()
 	for name, spool := range map[string]storage.Bytes{"fuse": 0, "spool": 2 * storage.MiB} {
 		t.Run(name, func(t *testing.T) {
-			if spool == 0 && os.Geteuid() != 0 && os.Getenv("CI") != "true" {
-				t.Skip("only root can mount with FUSE")
+			if spool == 0 {
+				tier.NeedRoot(t)
 			}
 			t.Parallel()
 			repo := restic.Repository{Runner: command.Child{}, Location: t.TempDir(), Password: storage.NewSecret(restictest.Password)}

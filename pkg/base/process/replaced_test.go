@@ -13,7 +13,7 @@ import (
 func TestAProcessIsFoundOnceItsProgramIsReplaced(t *testing.T) {
 	sleep, err := exec.LookPath("sleep")
 	if err != nil {
-		t.Skip("needs sleep")
+		t.Fatal(err)
 	}
 	data, err := os.ReadFile(sleep)
 	if err != nil {

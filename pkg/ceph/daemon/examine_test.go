@@ -70,9 +70,7 @@ func testShortage(t *testing.T, c daemon.Container) {
 	if s, err := daemon.Examine(t.Context(), outOfMemory{}, config.Paths{Dir: c.Dir}, c.Ref); !errors.Is(err, fault.Exhausted) {
 		t.Errorf("without memory: %+v, %v", s, err)
 	}
-	if os.Geteuid() != 0 && os.Getenv("CI") != "true" {
-		t.Skip("only root can mount a file system to fill")
-	}
+	tier.NeedRoot(t)
 	small := config.Paths{Dir: t.TempDir()}
 	if err := unix.Mount("tmpfs", small.Dir, "tmpfs", 0, "size=16m"); err != nil {
 		t.Fatal(err)

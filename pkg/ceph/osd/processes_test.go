@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/process"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const standsIn = "HOLDFAST_TEST_STANDS_IN"
@@ -38,8 +39,8 @@ func TestOSDOfAContainerIsNotStopped(t *testing.T) {
 		own   bool
 	}{{"of this machine", 0, true}, {"of a container", syscall.CLONE_NEWPID, false}} {
 		t.Run(test.name, func(t *testing.T) {
-			if test.flags != 0 && os.Geteuid() != 0 {
-				t.Skip("needs root")
+			if test.flags != 0 {
+				tier.NeedRoot(t)
 			}
 			wanted := p.command(3)
 			cmd := exec.Command(program)
@@ -50,7 +51,7 @@ func TestOSDOfAContainerIsNotStopped(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := cmd.Start(); err != nil {
-				t.Skipf("cannot make namespaces: %v", err)
+				tier.Missing(t, "needs namespaces: "+err.Error())
 			}
 			done := make(chan error, 1)
 			go func() { done <- cmd.Wait() }()

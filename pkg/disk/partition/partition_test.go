@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/partition"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const size = 64 << 20
@@ -15,12 +16,7 @@ const size = 64 << 20
 // image is a disk that sgdisk(8) partitioned.
 func image(t *testing.T, args ...string) []byte {
 	t.Helper()
-	if _, err := exec.LookPath("sgdisk"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs sgdisk: apt-get install gdisk")
-		}
-		t.Skip("needs sgdisk: apt-get install gdisk")
-	}
+	tier.NeedPrograms(t, "sgdisk")
 	path := filepath.Join(t.TempDir(), "disk")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)

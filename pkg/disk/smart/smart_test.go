@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestHealthIsSummedUp(t *testing.T) {
@@ -153,9 +154,7 @@ func TestARecordedOutputIsRead(t *testing.T) {
 }
 
 func TestADeviceThatIsNotThereHasUnknownHealth(t *testing.T) {
-	if _, err := exec.LookPath("smartctl"); err != nil {
-		t.Skip("needs smartctl: apt-get install smartmontools")
-	}
+	tier.NeedPrograms(t, "smartctl")
 	h, err := smart.Read(t.Context(), command.System{}, "/dev/disk/by-id/there-is-none")
 	if err != nil || h.State != smart.Unknown || len(h.Concerns) == 0 {
 		t.Errorf("got %+v, %v", h, err)

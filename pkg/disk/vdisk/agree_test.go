@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/vdisktest"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // Independent readers agree with the written image, even after it has been grown in place.
@@ -37,9 +38,7 @@ func TestOtherReadersAgree(t *testing.T) {
 func agree(t *testing.T, source, created string, length, size int64) {
 	t.Helper()
 	kind := strings.TrimPrefix(filepath.Ext(created), ".")
-	if _, err := exec.LookPath("7zz"); err != nil {
-		t.Skip("needs 7zz (apt-get install 7zip)")
-	}
+	tier.NeedPrograms(t, "7zz")
 	cmd := exec.CommandContext(t.Context(), "7zz", "e", "-so", "-t"+kind, created)
 	out, err := cmd.StdoutPipe()
 	must(t, err)
@@ -61,9 +60,7 @@ func agree(t *testing.T, source, created string, length, size int64) {
 	if kind != "vmdk" {
 		return
 	}
-	if _, err := exec.LookPath("vmdkinfo"); err != nil {
-		t.Skip("needs vmdkinfo (apt-get install libvmdk-utils)")
-	}
+	tier.NeedPrograms(t, "vmdkinfo")
 	if out := tool(t, "vmdkinfo", created); !strings.Contains(out, fmt.Sprintf("(%d bytes)", size)) {
 		t.Errorf("vmdkinfo sees another size than %d:\n%s", size, out)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const mib = 1 << 20
@@ -65,9 +66,7 @@ func must(t testing.TB, err error) {
 // tool runs a reference program, or skips the test if it is not installed.
 func tool(t testing.TB, argv ...string) string {
 	t.Helper()
-	if _, err := exec.LookPath(argv[0]); err != nil {
-		t.Skipf("%s is not installed: `make deps` does that", argv[0])
-	}
+	tier.NeedPrograms(t, argv[0])
 	out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(argv, " "), err, out)

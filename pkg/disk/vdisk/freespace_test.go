@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/content"
 	"github.com/holdfast-storage/holdfast/pkg/disk/vdisk/osfile"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const gib = 1 << 30
@@ -154,7 +155,7 @@ func allData(r *Room, t *testing.T, part float64) content.Span {
 	t.Helper()
 	bytes, known := osfile.FreeSpace(filepath.Dir(r.partial.file.Name()))
 	if !known {
-		t.Skip("the file system does not say what is free")
+		tier.Missing(t, "needs a file system that reports its free space")
 	}
 	return content.Span{Length: int64(float64(bytes) * part)}
 }

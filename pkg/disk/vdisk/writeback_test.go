@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // A conversion must also work on an in-memory file system, which cannot drop written pages from the cache.
 func TestAFileSystemWithoutPassingWritesHoldsTheSameDisk(t *testing.T) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs("/dev/shm", &stat); err != nil || stat.Type != unix.TMPFS_MAGIC {
-		t.Skipf("/dev/shm is no tmpfs: %v", err)
+		tier.Missing(t, "needs a tmpfs at /dev/shm")
 	}
 	folder, err := os.MkdirTemp("/dev/shm", "hf-passing-")
 	must(t, err)

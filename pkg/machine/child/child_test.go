@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/process"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func TestADaemonIsSupervisedAlthoughItsRecordCannotBeWritten(t *testing.T) {
@@ -105,9 +106,7 @@ func TestADaemonThatIsStoppedWhileItStartsIsStillIdentified(t *testing.T) {
 
 // TestAContainersProcessIsNotOurs starts the same command line in namespaces of its own.
 func TestAContainersProcessIsNotOurs(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	tier.NeedRoot(t)
 	dir := t.TempDir()
 	const mark = "61.0418"
 	cases := []struct {
@@ -131,7 +130,7 @@ func TestAContainersProcessIsNotOurs(t *testing.T) {
 				cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: test.flags}
 			}
 			if err := cmd.Start(); err != nil {
-				t.Skipf("cannot make namespaces: %v", err)
+				tier.Missing(t, "needs namespaces: "+err.Error())
 			}
 			t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 			for end := time.Now().Add(time.Minute); ; { // a shell mounts first

@@ -43,7 +43,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 	"github.com/holdfast-storage/holdfast/tests/harness/boards"
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // alertCase is a cluster state together with the single alert that it should raise. An empty alert means that it should raise none.
@@ -249,9 +249,7 @@ func TestEveryCodeOfEveryAlertHasACase(t *testing.T) {
 // TestPrometheusFindsEveryTrouble passes each case's metrics page to promtool as a separate instance, and evaluates the unmodified rules
 // and dashboards in deploy/monitoring.
 func TestPrometheusFindsEveryTrouble(t *testing.T) {
-	if _, err := exec.LookPath("promtool"); err != nil {
-		realceph.Missing(t, "needs promtool: run `make deps`")
-	}
+	tier.NeedPrograms(t, "promtool")
 	monitoring, err := filepath.Abs("../../../deploy/monitoring")
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 func sorted[V any](m map[osdmap.PG]V) []osdmap.PG {
@@ -23,14 +24,7 @@ func sorted[V any](m map[osdmap.PG]V) []osdmap.PG {
 // NeedTools skips the test where Ceph's tools are not installed; in CI that is a failure.
 func NeedTools(t testing.TB) {
 	t.Helper()
-	for _, tool := range []string{"osdmaptool", "crushtool"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			if os.Getenv("CI") == "true" {
-				t.Fatalf("%s is not installed, and CI needs it (package ceph-base)", tool)
-			}
-			t.Skipf("%s is not installed (package ceph-base)", tool)
-		}
-	}
+	tier.NeedPrograms(t, "osdmaptool", "crushtool")
 }
 
 // output runs a program, which must succeed, and returns its output.

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/services"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
@@ -22,9 +21,7 @@ import (
 // All OSDs are suspended while a pod uses a volume. Each node RPC must respond within its deadline, the pod's directory must be
 // unmountable, other volumes must work once the OSDs resume, and data fsynced earlier must survive.
 func TestHungClusterUnderANode(t *testing.T) {
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "mounting needs root")
-	}
+	tier.NeedRoot(t)
 	b := newBed(t)
 	drivers := []string{"rbd"}
 	if tier.IsLong() {

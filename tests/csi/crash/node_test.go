@@ -13,7 +13,6 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/services"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
@@ -29,9 +28,7 @@ const (
 // The node service is killed at each system call that changes the machine. One run retries the call and another undoes it. Fsynced data
 // must survive, and nothing may be left at the end.
 func TestNodeKilledAtEachPoint(t *testing.T) {
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "mounting needs root")
-	}
+	tier.NeedRoot(t)
 	b, shim := newBed(t), buildShim(t)
 	started := time.Now()
 	var plans []*nodeRun

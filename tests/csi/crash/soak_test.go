@@ -25,6 +25,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const (
@@ -44,9 +45,7 @@ func TestSoak(t *testing.T) {
 	if volumes == 0 {
 		t.Skip("HOLDFAST_SOAK_VOLUMES says how many volumes: run `make test-long PARTS=soak`")
 	}
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "mounting needs root")
-	}
+	tier.NeedRoot(t)
 	seed := fromEnv(t, "HOLDFAST_SOAK_SEED", int(time.Now().UnixNano()%1_000_000))
 	t.Logf("seed %d", seed)
 	s := newSoak(t, seed)

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // bed is the test fixture: a dedicated cluster that the test may break.
@@ -42,9 +43,7 @@ type bed struct {
 
 func newBed(t *testing.T) *bed {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "needs root")
-	}
+	tier.NeedRoot(t)
 	b := &bed{
 		dir: scratch.Dir(t, "faults"), holdfast: realceph.Binary(t, "holdfast"),
 		drivers: map[storage.Driver]csi.ControllerClient{}, params: map[storage.Driver]map[string]string{},

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // bed is the test fixture: the cluster and the holdfast program.
@@ -32,9 +33,7 @@ type bed struct {
 }
 
 func newBed(t *testing.T) *bed {
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "needs root")
-	}
+	tier.NeedRoot(t)
 	return &bed{realceph.Need(t), realceph.Binary(t, "holdfast")}
 }
 

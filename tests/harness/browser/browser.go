@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // stepTimeout limits one step. It is long because the machine may be busy.
@@ -33,7 +33,7 @@ func Start(t testing.TB) *Browser {
 	t.Helper()
 	path, err := exec.LookPath(cmp.Or(os.Getenv("HOLDFAST_CHROMIUM"), "chromium"))
 	if err != nil {
-		realceph.Missing(t, "needs chromium: run tests/deps.sh")
+		tier.Missing(t, "needs chromium: run tests/deps.sh")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.DisableGPU, chromedp.IgnoreCertErrors,
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
@@ -234,7 +234,7 @@ func (b *Browser) Violations() []string {
 	cache, _ := os.UserCacheDir()
 	axe, err := os.ReadFile(filepath.Join(cache, "holdfast", "axe-core", "axe.min.js"))
 	if err != nil {
-		realceph.Missing(b.t, "needs axe-core: run tests/harness/browser/axe.sh")
+		tier.Missing(b.t, "needs axe-core: run tests/harness/browser/axe.sh")
 	}
 	if !Evaluate[bool](b, "'axe' in window") {
 		Evaluate[bool](b, string(axe)+"\n;true")

@@ -19,15 +19,14 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // Own starts a dedicated cluster in dir, which the test may break, and removes it when the test finishes. The cluster has no agent unless
 // args enable one.
 func Own(t testing.TB, dir string, args ...string) Cluster {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		Missing(t, "needs root")
-	}
+	tier.NeedRoot(t)
 	holdfast := Binary(t, "holdfast")
 	down := func() error {
 		_, err := run(holdfast, "down", "--data-dir", dir, "--wipe", "--yes", "--force")

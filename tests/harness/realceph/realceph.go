@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/clustermap"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // Cluster is a cluster's location and credentials.
@@ -26,7 +27,7 @@ func Need(t testing.TB) Cluster {
 	t.Helper()
 	dir := os.Getenv("HOLDFAST_TEST_CLUSTER")
 	if dir == "" {
-		Missing(t, "needs a real Ceph cluster: run `holdfast up` and set HOLDFAST_TEST_CLUSTER to its data directory")
+		tier.Missing(t, "needs a real Ceph cluster: run `holdfast up` and set HOLDFAST_TEST_CLUSTER to its data directory")
 	}
 	return Open(t, dir)
 }
@@ -50,21 +51,12 @@ func Open(t testing.TB, dir string) Cluster {
 	return Cluster{Dir: dir, Config: config, Entry: list[0], Credentials: credentials}
 }
 
-// Missing skips the test because a prerequisite is missing. In CI it fails the test instead.
-func Missing(t testing.TB, reason string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
-}
-
 // Binary returns the path of a program of this tree, built by `make build`.
 func Binary(t testing.TB, name string) string {
 	t.Helper()
 	path := filepath.Join(cmp.Or(os.Getenv("HOLDFAST_BIN"), checkout.Path("bin")), name)
 	if _, err := os.Stat(path); err != nil {
-		Missing(t, "needs bin/"+name+": run `make build`")
+		tier.Missing(t, "needs bin/"+name+": run `make build`")
 	}
 	return path
 }

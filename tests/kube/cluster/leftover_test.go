@@ -10,20 +10,16 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // TestNamespacesThatAreLeft checks that a namespace without processes is removed, whether it is still mounted or only its name survived a
 // reboot, and that a namespace with a process is kept.
 func TestNamespacesThatAreLeft(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	tier.NeedRoot(t)
 	c := &Cluster{Config: Config{Log: slog.New(slog.DiscardHandler), Runner: command.System{}}}
 	if err := c.clearNamespaces(t.Context()); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skipf("a test cluster is up: %v", err)
+		tier.Missing(t, "a test cluster is up: "+err.Error())
 	}
 	namespace := allNodes[0].namespace
 	ip := func(args string) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kube/cluster"
 )
 
@@ -52,10 +53,7 @@ func start(t *testing.T, config cluster.Config) bed {
 		err = c.Preflight()
 	}
 	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		tier.Missing(t, err.Error())
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bringUp)
 	defer cancel()

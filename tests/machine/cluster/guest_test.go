@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/kernel"
 )
 
@@ -30,7 +30,7 @@ func (m *machine) bootGuest(modules ...string) *guest {
 	l := m.lab
 	l.t.Helper()
 	if missing := kernel.Missing(); missing != "" {
-		realceph.Missing(l.t, "needs "+missing)
+		tier.Missing(l.t, "needs "+missing)
 	}
 	dir := filepath.Join(l.dir, "guest")
 	g := &guest{via: m, program: filepath.Join(dir, "test")}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/harness/loop"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // lab is a set of machines on one network switch. Its namespaces have no names, so any number of labs can run concurrently.
@@ -35,14 +35,8 @@ type lab struct {
 // newLab boots the machines m1 to mN at 10.77.0.1 to 10.77.0.N, and removes them when the test finishes.
 func newLab(t testing.TB, n int) *lab {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "needs root")
-	}
-	for _, name := range []string{"ip", "nsenter", "losetup", "ceph-osd"} {
-		if _, err := exec.LookPath(name); err != nil {
-			realceph.Missing(t, "needs "+name+": run `make deps`")
-		}
-	}
+	tier.NeedRoot(t)
+	tier.NeedPrograms(t, "ip", "nsenter", "losetup", "ceph-osd")
 	realceph.Binary(t, "holdfastd")
 	l := &lab{t: t}
 	var err error

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-storage/holdfast/tests/harness/loop"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // node is a machine with disks, and an agent that is controlled by coordinators.
@@ -39,9 +40,7 @@ type node struct {
 // newNode starts a Ceph cluster and coordinators, and prepares the agent of node n1.
 func newNode(t *testing.T, coordinators int) *node {
 	t.Helper()
-	if _, err := exec.LookPath("losetup"); err != nil {
-		realceph.Missing(t, "needs losetup: apt-get install mount")
-	}
+	tier.NeedPrograms(t, "losetup")
 	dir := scratch.Dir(t, "a")
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	n := &node{ceph: realceph.Own(t, filepath.Join(dir, "c"), "--osds", "3", "--osd-size", "1GiB", "--no-csi")}

@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // network is a bridge with a namespace for each member, so that members can be partitioned from each other while clients reach all of them.
@@ -13,9 +15,7 @@ type network struct{ id int }
 // newNetwork creates a network for size members, named c1 and so on.
 func newNetwork(t *testing.T, size int) *network {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	tier.NeedRoot(t)
 	n := freeNetwork(t)
 	t.Cleanup(func() {
 		for i := range size {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // stallingDisk is an ext4 file system that can be frozen. Writes then block until it is thawed, as on a hung disk.
@@ -15,9 +17,7 @@ type stallingDisk struct{ dir string }
 
 func newStallingDisk(t *testing.T) *stallingDisk {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("mounting needs root")
-	}
+	tier.NeedRoot(t)
 	base := t.TempDir()
 	file, dir := filepath.Join(base, "file"), filepath.Join(base, "mnt")
 	run(t, "truncate", "-s", "256M", file)

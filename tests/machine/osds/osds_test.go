@@ -43,9 +43,7 @@ type bench struct {
 
 func newBench(t *testing.T) *bench {
 	t.Helper()
-	if _, err := exec.LookPath("losetup"); err != nil {
-		realceph.Missing(t, "needs losetup: apt-get install mount")
-	}
+	tier.NeedPrograms(t, "losetup")
 	dir := scratch.Dir(t, "o")
 	b := &bench{t: t, dir: dir, loops: map[string]string{}}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // monitoring is the directory with the files that users load into Prometheus and Grafana.
@@ -39,11 +39,7 @@ scrape_configs:
 // watch runs Prometheus with the project's alerts and has it scrape the cluster's metrics address.
 func watch(t *testing.T, metrics string) *prometheus {
 	t.Helper()
-	for _, program := range []string{"prometheus", "promtool"} {
-		if _, err := exec.LookPath(program); err != nil {
-			realceph.Missing(t, "needs "+program+": run `make deps`")
-		}
-	}
+	tier.NeedPrograms(t, "prometheus", "promtool")
 	dir := t.TempDir()
 	rules, err := os.ReadFile(filepath.Join(monitoring, "alerts.yaml"))
 	if err != nil {

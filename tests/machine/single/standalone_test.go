@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // cluster is a data directory and the program that manages it.
@@ -34,12 +35,8 @@ type cluster struct {
 // need skips the test if the suite cannot run. In CI it fails the test instead.
 func need(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "needs root")
-	}
-	if _, err := exec.LookPath("ceph-osd"); err != nil {
-		realceph.Missing(t, "needs Ceph: run `make deps`")
-	}
+	tier.NeedRoot(t)
+	tier.NeedPrograms(t, "ceph-osd")
 }
 
 // newCluster returns a cluster directory with a path short enough for sockets, and cleans up when the test ends.

@@ -40,10 +40,7 @@ func TestGoInstallsACommitFromALocalRepository(t *testing.T) {
 	here := repository(t)
 	commit, err := output(t, here, nil, "git", "rev-parse", "HEAD")
 	if err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(commit)
-		}
-		t.Skip("needs a git repository: ", commit)
+		tier.Missing(t, "needs a git repository: "+commit)
 	}
 	cache, bin := must(t, here, nil, "go", "env", "GOMODCACHE"), t.TempDir()
 	env := []string{

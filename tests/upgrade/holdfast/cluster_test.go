@@ -44,12 +44,8 @@ func eachRelease(t *testing.T, test func(*testing.T, *cluster)) {
 // newCluster returns a directory for a cluster, which is removed when the test ends.
 func newCluster(t *testing.T, commit string) *cluster {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "needs root")
-	}
-	if _, err := exec.LookPath("ceph-osd"); err != nil {
-		realceph.Missing(t, "needs Ceph: run `make deps`")
-	}
+	tier.NeedRoot(t)
+	tier.NeedPrograms(t, "ceph-osd")
 	realceph.Binary(t, "holdfastd")
 	c := &cluster{
 		t: t, commit: commit, released: version{"released", released.ProgramsOf(t, commit)}, today: version{

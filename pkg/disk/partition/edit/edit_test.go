@@ -219,13 +219,13 @@ func TestADamagedGPT(t *testing.T) {
 }
 
 func TestAGPTOfLargeSectors(t *testing.T) {
-	path := disk(t, 200*mib, "label: gpt\nsector-size: 4096\n")
-	must(t, os.Truncate(path, 0))
+	path := filepath.Join(t.TempDir(), "disk.img")
+	must(t, os.WriteFile(path, nil, 0o600))
 	must(t, os.Truncate(path, 200*mib))
-	cmd := exec.CommandContext(t.Context(), "sfdisk", "--quiet", "--sector-size", "4096", path)
-	cmd.Stdin = strings.NewReader("label: gpt\n,\n")
+	cmd := exec.CommandContext(t.Context(), "fdisk", "--sector-size", "4096", path) // Debian 12's sfdisk lacks that option
+	cmd.Stdin = strings.NewReader("g\nn\n\n\n\nw\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skipf("sfdisk knows no --sector-size here: %s", out)
+		t.Fatalf("fdisk: %v\n%s", err, out)
 	}
 	table, err := grow(t, path, 400*mib, 0)
 	must(t, err)

@@ -11,17 +11,13 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // tabled returns the bytes of a disk that sfdisk has partitioned with the given script.
 func tabled(t testing.TB, script string) []byte {
 	t.Helper()
-	if _, err := exec.LookPath("sfdisk"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs fdisk")
-		}
-		t.Skip("needs fdisk")
-	}
+	tier.NeedPrograms(t, "sfdisk")
 	file := filepath.Join(t.TempDir(), "disk")
 	if err := os.WriteFile(file, make([]byte, 8<<20), 0o600); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@ package sfdisk
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // As sfdisk of util-linux 2.38 prints it.
@@ -40,12 +40,7 @@ func TestATableIsRead(t *testing.T) {
 
 // TestATableIsWritten uses the real programs on a file.
 func TestATableIsWritten(t *testing.T) {
-	if _, err := exec.LookPath("sfdisk"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("needs fdisk")
-		}
-		t.Skip("needs fdisk")
-	}
+	tier.NeedPrograms(t, "sfdisk")
 	file := filepath.Join(t.TempDir(), "disk")
 	f, err := os.Create(file)
 	if err == nil {

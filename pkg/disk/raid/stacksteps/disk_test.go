@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 const table = "d12beaa8-e416-8343-9ccf-cf3c9b29b56b"
@@ -38,14 +39,7 @@ func (t tools) Run(ctx context.Context, cmd command.Cmd) (command.Result, error)
 // newImage returns a machine with one disk that starts with head.
 func newImage(t *testing.T, head string) (*Machine, string) {
 	t.Helper()
-	for _, program := range []string{"sfdisk", "wipefs", "partx"} {
-		if _, err := exec.LookPath(program); err != nil {
-			if os.Getenv("CI") == "true" {
-				t.Fatal("needs " + program)
-			}
-			t.Skip("needs " + program)
-		}
-	}
+	tier.NeedPrograms(t, "sfdisk", "wipefs", "partx")
 	path := filepath.Join(t.TempDir(), "disk")
 	if err := errors.Join(os.WriteFile(path, []byte(head), 0o600), os.Truncate(path, 64<<20)); err != nil {
 		t.Fatal(err)

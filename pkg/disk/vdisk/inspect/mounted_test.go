@@ -2,7 +2,6 @@ package inspect_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -29,9 +28,7 @@ func TestWhatGrowsOnlyWhileMounted(t *testing.T) {
 		"btrfs": {[]string{"btrfs", "inspect-internal", "dump-super"}, `(?m)^total_bytes\s+(\d+)`, 1, []string{"btrfs", "check"}},
 	} {
 		t.Run(kind, func(t *testing.T) {
-			if _, err := exec.LookPath("mkfs." + kind); err != nil {
-				t.Skip("needs mkfs." + kind)
-			}
+			tier.NeedPrograms(t, "mkfs."+kind)
 			path := filepath.Join(t.TempDir(), "part.img")
 			must(t, os.WriteFile(path, nil, 0o600))
 			must(t, os.Truncate(path, 320*mib))

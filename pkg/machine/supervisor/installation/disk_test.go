@@ -82,6 +82,15 @@ func TestOnlyAFreeDiskIsTaken(t *testing.T) {
 	}
 }
 
+func TestEncryptionIsRefusedFirstWithoutDMCrypt(t *testing.T) {
+	t.Setenv("PATH", t.TempDir()) // without modprobe
+	_, notLoaded := os.Stat("/sys/module/dm_crypt")
+	s := State{OSDs: []OSDState{{Disk: "first", Encrypted: true}}}
+	if _, err := s.CheckStores(t.Context(), Options{DataDir: t.TempDir()}); errors.Is(err, fault.Unsupported) != (notLoaded != nil) {
+		t.Errorf("the module: %v; got %v", notLoaded, err)
+	}
+}
+
 func loopDevice(t *testing.T) Disk {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "disk")
@@ -90,7 +99,7 @@ func loopDevice(t *testing.T) Disk {
 	}
 	out, err := exec.Command("losetup", "--find", "--show", file).CombinedOutput()
 	if err != nil {
-		t.Skipf("no loop devices: %s", out)
+		tier.Missing(t, "needs loop devices: "+string(out))
 	}
 	dev := strings.TrimSpace(string(out))
 	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", dev).Run() })

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // Machine is an environment on this host with one Ceph release.
@@ -43,9 +43,7 @@ func Root(t testing.TB, release int) string {
 // With returns an environment with the given release, valid until the test finishes.
 func With(t testing.TB, release int) Machine {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		realceph.Missing(t, "needs root")
-	}
+	tier.NeedRoot(t)
 	m := Machine{}
 	if here, err := config.Installed(t.Context(), command.System{}); err == nil && here.Major == release {
 		m.Ceph = here

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
-	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // Commit is the oldest version that counts as released. Every later version must open its data.
@@ -82,7 +82,7 @@ func ProgramsOf(t testing.TB, commit string) string {
 func needHistory(t testing.TB, commit string) {
 	t.Helper()
 	if out, err := git("cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		realceph.Missing(t, fmt.Sprintf("needs commit %.7s, whose programs it builds, and this copy of the repository does not have it (%s): "+
+		tier.Missing(t, fmt.Sprintf("needs commit %.7s, whose programs it builds, and this copy of the repository does not have it (%s): "+
 			"run `git fetch --unshallow`, or clone it without --depth", commit, strings.TrimSpace(string(out))))
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/machine/certstore/acme"
 	"github.com/holdfast-storage/holdfast/tests/harness/port"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // Life is the lifetime of the certificates.
@@ -36,11 +37,7 @@ type CA struct {
 // StartDNS runs only the DNS server, until the test ends.
 func StartDNS(t *testing.T) CA {
 	t.Helper()
-	if _, err := exec.LookPath("pebble"); err != nil && os.Getenv("CI") == "true" {
-		t.Fatal("needs pebble: run `make deps`")
-	} else if err != nil {
-		t.Skip("needs pebble: run `make deps`")
-	}
+	tier.NeedPrograms(t, "pebble")
 	dns, control := port.Free(t), port.Free(t)
 	start(t, []string{dns, control}, nil,
 		"pebble-challtestsrv", "-dns01", dns, "-management", control, "-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6=")
