@@ -16,7 +16,8 @@ spec:
         !params.?data.orValue({}).exists(key, key.contains('encryptionPassphrase'))
       messageExpression: >-
         'the namespace ' + oldObject.metadata.name + ' was kept, because it has the passphrase of encrypted volumes. Save the Secret ' +
-        params.metadata.name + ' elsewhere first. Then annotate the namespace with holdfast.io/delete=yes, and delete it again'
+        params.metadata.name + ' elsewhere first, also before you repeat `kubectl delete -k`, which may have removed this policy. ' +
+        'Then annotate the namespace with holdfast.io/delete=yes, and delete it'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,6 +1,7 @@
 package machinecmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,7 +50,8 @@ func askForEncryption(cmd *cobra.Command) (bool, error) {
 	case "n", "no":
 		return false, nil
 	}
-	return false, fault.New(fault.Precondition, "no cluster was created: type y or n, or add --encrypt or --encrypt=false")
+	return false, cmp.Or(cmd.Context().Err(),
+		fault.New(fault.Precondition, "no cluster was created: type y or n, or add --encrypt or --encrypt=false"))
 }
 
 func chooseDisks(cmd *cobra.Command) error {

@@ -38,8 +38,12 @@ func TestOtherReadersAgree(t *testing.T) {
 func agree(t *testing.T, source, created string, length, size int64) {
 	t.Helper()
 	kind := strings.TrimPrefix(filepath.Ext(created), ".")
-	tier.NeedPrograms(t, "7zz")
-	cmd := exec.CommandContext(t.Context(), "7zz", "e", "-so", "-t"+kind, created)
+	sevenZip := "7zz"
+	if _, err := exec.LookPath(sevenZip); err != nil {
+		sevenZip = "7z" // its name in Debian 13's package
+	}
+	tier.NeedPrograms(t, sevenZip)
+	cmd := exec.CommandContext(t.Context(), sevenZip, "e", "-so", "-t"+kind, created)
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())

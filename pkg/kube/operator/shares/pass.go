@@ -77,8 +77,9 @@ func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
 		return err
 	}
 	service := s.Spec.Service
-	if p.flaw != nil && p.isClusterIP() { // the stored networks were not checked for a load balancer
-		service.Type = corev1.ServiceTypeClusterIP
+	if p.flaw != nil && p.isClusterIP() && service.Type != corev1.ServiceTypeClusterIP {
+		// The stored networks were not checked for a load balancer.
+		service.Type, p.flaw = corev1.ServiceTypeClusterIP, fmt.Errorf("%w, and the Service stays a ClusterIP", p.flaw)
 	}
 	if err := p.ensureService(ctx, wanted, service); err != nil {
 		return err
