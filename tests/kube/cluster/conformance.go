@@ -150,15 +150,20 @@ func readReport(path string) ([]SpecResult, error) {
 
 // importImage imports an archive into a running node's containerd.
 func (c *Cluster) importImage(ctx context.Context, name, image string) error {
+	return c.changeImages(ctx, name, "import", image)
+}
+
+// changeImages runs `ctr images` on a node.
+func (c *Cluster) changeImages(ctx context.Context, name string, arguments ...string) error {
 	pid, err := c.NodeProcess(name)
 	if err != nil {
 		return err
 	}
-	_, err = c.Runner.Run(ctx, command.Cmd{Name: "nsenter", Args: []string{
-		"--target", strconv.Itoa(pid), "--mount", "--", "ctr", "--address", node.Socket, "--namespace", "k8s.io", "images", "import", image,
-	}})
+	_, err = c.Runner.Run(ctx, command.Cmd{Name: "nsenter", Args: append([]string{
+		"--target", strconv.Itoa(pid), "--mount", "--", "ctr", "--address", node.Socket, "--namespace", "k8s.io", "images",
+	}, arguments...)})
 	if err != nil {
-		return fmt.Errorf("import image %s into %s: %w", filepath.Base(image), name, err)
+		return fmt.Errorf("change the images of %s: %w", name, err)
 	}
 	return nil
 }

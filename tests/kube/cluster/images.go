@@ -91,6 +91,25 @@ func (c *Cluster) AddImageOf(ctx context.Context, tag, bin string) error {
 	return err
 }
 
+// AddReleasedImages imports the programs in bin as holdfast:released. Today's sidecars stand in for those that the released manifests name.
+func (c *Cluster) AddReleasedImages(ctx context.Context, bin string) error {
+	const repository = "registry.k8s.io/sig-storage/"
+	for released, current := range map[string]string{
+		"csi-provisioner:v6.3.0":     "csi-provisioner:" + provisionerVersion,
+		"csi-attacher:v4.12.0":       "csi-attacher:" + attacherVersion,
+		"csi-resizer:v2.2.0":         "csi-resizer:" + resizerVersion,
+		"csi-snapshotter:v8.6.0":     "csi-snapshotter:" + snapshotterVersion,
+		"snapshot-controller:v8.6.0": "snapshot-controller:" + snapshotterVersion,
+	} {
+		for _, node := range c.NodeNames() {
+			if err := c.changeImages(ctx, node, "tag", repository+current, repository+released); err != nil {
+				return err
+			}
+		}
+	}
+	return c.AddImageOf(ctx, "released", bin)
+}
+
 func (c *Cluster) addImage(ctx context.Context, tag string, release int, bin string) (string, error) {
 	name, file := "docker.io/library/holdfast:"+tag, filepath.Join(c.Dir, "other.tar")
 	if err := c.buildImage(ctx, name, release, bin, file); err != nil {

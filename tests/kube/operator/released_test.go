@@ -22,7 +22,7 @@ func TestFirstReleasedOperator(t *testing.T) { testOperatorUpgrade(t, released.S
 func testOperatorUpgrade(t *testing.T, commit string) {
 	tier.Long(t)
 	b := newBed(t)
-	must(t, b.AddImageOf(t.Context(), "released", released.ProgramsOf(t, commit)))
+	must(t, b.AddReleasedImages(t.Context(), released.ProgramsOf(t, commit)))
 	old := t.TempDir()
 	released.Files(t, commit, old, "deploy")
 	manifest := filepath.Join(old, "deploy", "operator.yaml")

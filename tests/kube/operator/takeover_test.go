@@ -81,7 +81,7 @@ func testReleased(t *testing.T, b bed) {
 	} {
 		must(t, os.Symlink(filepath.Join(from, program), filepath.Join(bin, program)))
 	}
-	must(t, b.AddImageOf(t.Context(), "released", bin))
+	must(t, b.AddReleasedImages(t.Context(), bin))
 	must(t, b.DeployOther(t.Context(), dir, "released"))
 	agents, err := os.ReadFile(filepath.Join(dir, "deploy", "node", "agent.yaml"))
 	must(t, err)

@@ -44,7 +44,9 @@ func TestBackupsOfTheReleasedVersionAreKept(t *testing.T) {
 	c.holdfast(c.released, "down", "--force")
 
 	c.up(c.today)
-	if after := read[[]statusapi.Protected](c, c.today, "backup", "status")[0]; after != before {
+	after := read[[]statusapi.Protected](c, c.today, "backup", "status")[0]
+	before.Lineage = after.Lineage // the released version does not print it
+	if after != before {
 		t.Errorf("the status is %+v, and was %+v", after, before)
 	}
 	c.holdfast(c.today, "backup", "test", "--full")

@@ -20,7 +20,9 @@ type list struct {
 func lists() []list {
 	return []list{
 		{"volume list", nil},
-		{"volume snapshot list", nil},
+		// The first releases did not sort the list of all snapshots by time.
+		{"volume snapshot list disk", nil},
+		{"volume snapshot list files", nil},
 		{"volume show disk", nil},
 		{"volume orphans", nil},
 		// The status varies, because a wave that started before a pause continues.

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,9 +38,9 @@ func (c *cluster) plan(v version) plans {
 	}
 	c.holdfast(v, "policy", "apply", file)
 	c.holdfast(v, "pool", "create", "vms", "--yes")
-	waits := read[planned](c, v, "pool", "create", "later", "--bytes", "1GB")
+	waits := c.propose(v, "pool", "create", "later", "--bytes", "1GB")
 	c.holdfast(v, "coordinator", "throttle", "--backfills", "1", "--rate", "4MiB/s") // throttle the plan, so that there is time to pause it
-	drain := read[planned](c, v, "coordinator", "rebalance", "--drain-osd", "3", "--wave-backfills", "8")
+	drain := c.propose(v, "coordinator", "rebalance", "--drain-osd", "3", "--wave-backfills", "8")
 	c.holdfast(v, "plan", "approve", string(drain.ID), "--token", drain.Token)
 	c.await(v, drain.ID, "has done a step", func(p planned) bool { return p.Status.Step > 0 })
 	c.holdfast(v, "plan", "pause", string(drain.ID))
@@ -52,6 +53,16 @@ func (c *cluster) plan(v version) plans {
 	// The journal has no record of the pause, so only the number of the step shows that the wave has ended.
 	c.await(v, drain.ID, "has ended its wave", func(now planned) bool { return now.Status.Step > p.Status.Step })
 	return plans{waits: waits.ID, paused: drain.ID}
+}
+
+// propose returns a plan that waits for approval. Newer releases then exit with 1, because the change was not confirmed.
+func (c *cluster) propose(v version, args ...string) (p planned) {
+	c.t.Helper()
+	out, output, err := c.try(v, append(args, "-o", "json")...)
+	if json.Unmarshal([]byte(out), &p) != nil || p.Phase != "proposed" {
+		c.t.Fatalf("the %s holdfast %s: %v\n%s%s", v.name, strings.Join(args, " "), err, out, output)
+	}
+	return p
 }
 
 // await polls a plan until it meets a condition.
