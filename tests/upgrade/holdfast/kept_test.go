@@ -27,18 +27,26 @@ func testStored(t *testing.T, c *cluster) {
 	p := c.plan(old)
 	c.holdfast(old, "coordinator", "backup", backup)
 	all := slices.Concat(kinds(), copies("-old"))
-	said := c.said(old)
-
 	// Only the last release may run beside today's programs. The changelog tells users of earlier ones to stop the cluster first.
 	mayMix := c.commit == released.Latest
+	exportKeys := func(v version) {
+		c.holdfast(v, "keys", "export", filepath.Join(t.TempDir(), "holdfast.keys"))
+		c.holdfast(v, "keys", "confirm")
+	}
+	if c.warnsOfKeysAndHasReserve() {
+		exportKeys(old)
+	}
+	said := c.said(old)
+
 	if mayMix {
 		c.saysStill(now, said, "while the released daemons serve")
 		c.works(now)
 	}
 	c.holdfast(old, "down")
 	c.up(now)
-	c.holdfast(now, "keys", "export", filepath.Join(t.TempDir(), "holdfast.keys")) // a step of the changelog, for the encrypted volume
-	c.holdfast(now, "keys", "confirm")
+	if !c.warnsOfKeysAndHasReserve() {
+		exportKeys(now) // a step of the changelog, for the encrypted volume
+	}
 	c.saysStill(now, said, "after the upgrade")
 	c.requireOneDiskVerdict(now)
 	if mayMix {
@@ -59,6 +67,11 @@ func testStored(t *testing.T, c *cluster) {
 	}
 	c.holdfast(now, "coordinator", "restore", backup, "--yes")
 	c.await(now, p.waits, "waits for approval again", func(p planned) bool { return p.Phase == "proposed" })
+}
+
+// warnsOfKeysAndHasReserve reports whether the released version warns of keys without an export, and lowers a small cluster's full ratio.
+func (c *cluster) warnsOfKeysAndHasReserve() bool {
+	return slices.Index(released.All(), c.commit) >= slices.Index(released.All(), released.Seventh)
 }
 
 // works checks that one version's programs can use the other version's daemons.

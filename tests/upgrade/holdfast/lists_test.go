@@ -77,8 +77,9 @@ func (c *cluster) requireOneDiskVerdict(v version) {
 	st := read[statusapi.Status](c, v, "status")
 	// The cluster keeps the full ratio of the released version, and the status says so.
 	all := len(st.Checks)
-	if st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-RESERVE-LOW" }); len(st.Checks) == all {
-		c.t.Errorf("the %s holdfast status does not report the missing reserve", v.name)
+	st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-RESERVE-LOW" })
+	if isLow := len(st.Checks) < all; isLow == c.warnsOfKeysAndHasReserve() {
+		c.t.Errorf("the %s holdfast status reports a low reserve: %t", v.name, isLow)
 	}
 	if !strings.HasPrefix(st.Verdict.Data, "not safe: all copies are on one disk") || !strings.HasPrefix(st.Verdict.Spare, "none") ||
 		len(st.Checks) != 1 || st.Checks[0].Code != "HF-NO-REDUNDANCY" {
