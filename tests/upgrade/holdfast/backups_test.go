@@ -45,6 +45,9 @@ func TestBackupsOfTheReleasedVersionAreKept(t *testing.T) {
 
 	c.up(c.today)
 	after := read[[]statusapi.Protected](c, c.today, "backup", "status")[0]
+	if after.Lineage == "" {
+		t.Error("the volume has no lineage")
+	}
 	before.Lineage = after.Lineage // the released version does not print it
 	if after != before {
 		t.Errorf("the status is %+v, and was %+v", after, before)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,6 +56,11 @@ func newCluster(t *testing.T, commit string) *cluster {
 	c.dir = scratch.Dir(t, "k")
 	t.Cleanup(c.remove)
 	return c
+}
+
+// isAtLeast reports whether the cluster's released version is the given one or a later one.
+func (c *cluster) isAtLeast(commit string) bool {
+	return slices.Index(released.All(), c.commit) >= slices.Index(released.All(), commit)
 }
 
 func (c *cluster) remove() {

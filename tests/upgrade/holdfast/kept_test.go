@@ -33,7 +33,8 @@ func testStored(t *testing.T, c *cluster) {
 		c.holdfast(v, "keys", "export", filepath.Join(t.TempDir(), "holdfast.keys"))
 		c.holdfast(v, "keys", "confirm")
 	}
-	if c.warnsOfKeysAndHasReserve() {
+	warnsOfKeys := c.isAtLeast(released.Seventh)
+	if warnsOfKeys {
 		exportKeys(old)
 	}
 	said := c.said(old)
@@ -44,7 +45,7 @@ func testStored(t *testing.T, c *cluster) {
 	}
 	c.holdfast(old, "down")
 	c.up(now)
-	if !c.warnsOfKeysAndHasReserve() {
+	if !warnsOfKeys {
 		exportKeys(now) // a step of the changelog, for the encrypted volume
 	}
 	c.saysStill(now, said, "after the upgrade")
@@ -67,11 +68,6 @@ func testStored(t *testing.T, c *cluster) {
 	}
 	c.holdfast(now, "coordinator", "restore", backup, "--yes")
 	c.await(now, p.waits, "waits for approval again", func(p planned) bool { return p.Phase == "proposed" })
-}
-
-// warnsOfKeysAndHasReserve reports whether the released version warns of keys without an export, and lowers a small cluster's full ratio.
-func (c *cluster) warnsOfKeysAndHasReserve() bool {
-	return slices.Index(released.All(), c.commit) >= slices.Index(released.All(), released.Seventh)
 }
 
 // works checks that one version's programs can use the other version's daemons.

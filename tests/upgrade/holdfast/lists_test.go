@@ -1,6 +1,8 @@
 package holdfast
 
 import (
+	"bytes"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/fields"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 // list is a command that lists stored state. It also names the output fields that vary over time or depend on which program runs.
@@ -16,11 +19,14 @@ type list struct {
 	moments []string
 }
 
+// The first releases did not sort this list by time, so it is sorted by name before a comparison.
+const allSnapshots = "volume snapshot list"
+
 // lists returns commands that cover all stored state.
 func lists() []list {
 	return []list{
 		{"volume list", nil},
-		// The first releases did not sort the list of all snapshots by time.
+		{allSnapshots, nil},
 		{"volume snapshot list disk", nil},
 		{"volume snapshot list files", nil},
 		{"volume show disk", nil},
@@ -51,7 +57,23 @@ func (c *cluster) said(v version) map[string]string {
 	for _, l := range lists() {
 		all[l.command] = c.holdfast(v, slices.Concat(strings.Fields(l.command), []string{"-o", "json"})...)
 	}
+	all[allSnapshots] = c.sortByName(all[allSnapshots])
 	return all
+}
+
+// sortByName sorts a JSON list of objects.
+func (c *cluster) sortByName(list string) string {
+	c.t.Helper()
+	var objects []map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(list), &objects); err != nil {
+		c.t.Fatalf("%v\n%s", err, list)
+	}
+	slices.SortFunc(objects, func(a, b map[string]json.RawMessage) int { return bytes.Compare(a["name"], b["name"]) })
+	sorted, err := json.Marshal(objects)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(sorted)
 }
 
 // saysStill fails the test if the given version omits or changes anything that the earlier output contained.
@@ -75,10 +97,10 @@ func (c *cluster) saysStill(v version, before map[string]string, when string) {
 func (c *cluster) requireOneDiskVerdict(v version) {
 	c.t.Helper()
 	st := read[statusapi.Status](c, v, "status")
-	// The cluster keeps the full ratio of the released version, and the status says so.
+	// The cluster keeps the full ratio of the released version, which had no reserve before the seventh.
 	all := len(st.Checks)
 	st.Checks = slices.DeleteFunc(st.Checks, func(c health.Check) bool { return c.Code == "HF-RESERVE-LOW" })
-	if isLow := len(st.Checks) < all; isLow == c.warnsOfKeysAndHasReserve() {
+	if isLow := len(st.Checks) < all; isLow == c.isAtLeast(released.Seventh) {
 		c.t.Errorf("the %s holdfast status reports a low reserve: %t", v.name, isLow)
 	}
 	if !strings.HasPrefix(st.Verdict.Data, "not safe: all copies are on one disk") || !strings.HasPrefix(st.Verdict.Spare, "none") ||

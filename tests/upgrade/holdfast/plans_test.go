@@ -2,13 +2,16 @@ package holdfast
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 const policies = `
@@ -55,11 +58,16 @@ func (c *cluster) plan(v version) plans {
 	return plans{waits: waits.ID, paused: drain.ID}
 }
 
-// propose returns a plan that waits for approval. Newer releases then exit with 1, because the change was not confirmed.
+// propose returns a plan that waits for approval. From the seventh release on, the command exits with 1, because the change was not confirmed.
 func (c *cluster) propose(v version, args ...string) (p planned) {
 	c.t.Helper()
 	out, output, err := c.try(v, append(args, "-o", "json")...)
-	if json.Unmarshal([]byte(out), &p) != nil || p.Phase != "proposed" {
+	exitsAsDocumented := err == nil
+	if c.isAtLeast(released.Seventh) {
+		exit, hasExited := errors.AsType[*exec.ExitError](err)
+		exitsAsDocumented = hasExited && exit.ExitCode() == 1
+	}
+	if !exitsAsDocumented || json.Unmarshal([]byte(out), &p) != nil || p.Phase != "proposed" {
 		c.t.Fatalf("the %s holdfast %s: %v\n%s%s", v.name, strings.Join(args, " "), err, out, output)
 	}
 	return p

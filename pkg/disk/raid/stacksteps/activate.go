@@ -62,7 +62,7 @@ func (m *Machine) startArrays(ctx context.Context, s stack.Stack) (failed error)
 		failed = errors.Join(failed, err)
 	}
 	if errors.Is(failed, md.ErrDirtyDegraded) {
-		return fmt.Errorf("%w: run `holdfast plan activate %s`, which explains the risk and asks for a confirmation",
+		return fmt.Errorf("%w: run `holdfast plan activate %s`, which explains the risk and requires a confirmation",
 			failed, shell.Quote(s.Name))
 	}
 	return failed
