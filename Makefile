@@ -37,14 +37,17 @@ demo-kube: build ## a Ceph cluster and a shared registry on a real Kubernetes of
 ##@ Build
 deps: ## install all Debian packages that building, running and testing need
 	@tests/deps.sh test
+	@tests/deps.sh browser
 
-build: build-machine ## build bin/holdfast (static), bin/holdfastd and bin/holdfast-operator
-	go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast-operator ./cmd/holdfast-operator
+build: ## build bin/holdfast (static), bin/holdfastd and bin/holdfast-operator
+	@tests/deps.sh build
+	CGO_ENABLED=0 go build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/holdfast
+	go build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/holdfastd ./cmd/holdfast-operator
 
+# Here holdfast links the C library, as holdfastd does. A static one would compile the packages that they share a second time.
 build-machine:
 	@tests/deps.sh build
-	CGO_ENABLED=0 go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
-	go build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfastd ./cmd/holdfastd
+	go build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/holdfast ./cmd/holdfastd
 
 deb: build-machine ## write a Debian package of both programs here; built on Debian 12, it is for 12 and 13
 	@tests/deps.sh deb
@@ -93,7 +96,7 @@ image-index: build ## write that image for amd64 and arm64, with one index, to .
 ##@ Check
 SHOTS := ^(fine-start-en-light|failing-start-en-light|proposed-plan-en-light|dead-disk-en-light|protected-volume-schedule-en-light|fine-what-if-en-dark)-1280$$
 screenshots: ## take the pictures of the web page in docs/pictures; SHOTS=. INTO=DIR takes all pages in all states
-	@tests/deps.sh test
+	@tests/deps.sh browser
 	go test -count=1 -timeout 1h -run TestScreenshots ./pkg/web -screenshots $(abspath $(or $(INTO),docs/pictures)) -shots '$(SHOTS)'
 
 # cgo's output names its sources by absolute path, and with -trimpath all checkouts share it. If the checkout that built it is gone, the

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages. `deps.sh build` installs the build dependencies, `deps.sh deb` also those of `make deb`,
 # `deps.sh run` also those of a single-machine cluster, `deps.sh unit` also those of `make test`, and `deps.sh test` also those of
-# the system tests: a container runtime, a browser, Helm and a kernel for the test guests. `deps.sh cross` installs the tools of
-# `make image-index`, and registers qemu-user with the kernel for the other architecture.
+# the system tests, and `deps.sh browser` those of the web page's tests. `deps.sh cross` installs the tools of `make image-index`, and
+# registers qemu-user with the kernel for the other architecture. Tests fetch Helm, axe-core and a kernel for guests when they need them.
 # `deps.sh dist` installs the tools of `make dist`.
 # If everything is installed, it does nothing.
 set -euo pipefail
@@ -27,8 +27,9 @@ case "${1:-test}" in
   cross) want=("${build[@]}" "${cross[@]}") ;;
   run) want=("${build[@]}" "${run[@]}") ;;
   unit) want=("${build[@]}" "${run[@]}" "${unit[@]}") ;;
-  test) want=("${build[@]}" "${run[@]}" "${unit[@]}" "${system[@]}" "${shares[@]}" "${browser[@]}") ;;
-  *) echo "usage: deps.sh build|deb|dist|cross|run|unit|test" >&2; exit 2 ;;
+  test) want=("${build[@]}" "${run[@]}" "${unit[@]}" "${system[@]}" "${shares[@]}") ;;
+  browser) want=("${build[@]}" "${browser[@]}") ;;
+  *) echo "usage: deps.sh build|deb|dist|cross|run|unit|test|browser" >&2; exit 2 ;;
 esac
 
 missing=()
@@ -37,11 +38,7 @@ for package in "${want[@]}"; do
   [ "${state:0:2}" = ii ] || missing+=("$package")
 done
 finish() {
-  case "${1:-test}" in
-    test) "${BASH_SOURCE%/*}/kernel/kernel.sh" && "${BASH_SOURCE%/*}/harness/browser/axe.sh" &&
-      "${BASH_SOURCE%/*}/harness/helm/install.sh" > /dev/null ;;
-    cross) arch-test "$other" > /dev/null || update-binfmts --enable "qemu-$processor" ;; # systemd registers it, if it runs
-  esac
+  [ "${1:-test}" != cross ] || arch-test "$other" > /dev/null || update-binfmts --enable "qemu-$processor" # systemd registers it, if it runs
 }
 if [ ${#missing[@]} = 0 ]; then finish "$@"; exit; fi
 

@@ -5,9 +5,12 @@
 set -euo pipefail
 suite=forky
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/uml
+mkdir -p "${dir%/*}"
+exec 9> "$dir.lock"
+flock 9 # tests run in parallel
 if [ -x "$dir/kernel" ] || [ -n "$(find "$dir.none" -mmin -1440 2> /dev/null)" ] || linux.uml --help 2>&1 | grep '^seccomp=' > /dev/null; then exit 0; fi
 
-mkdir -p "${dir%/*}"
+echo "fetching the kernel of Debian's $suite for the guests" >&2
 work=$(mktemp -d "$dir.XXXXXX")
 ended() {
   if [ ! -x "$dir/kernel" ]; then

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
 )
 
 // hostKernel is the guest kernel from the host's Debian package.
@@ -185,6 +187,11 @@ type job struct {
 
 // Boot starts the guest, which runs argv and powers off. The caller must call Stop or Wait.
 func (m *Machine) Boot(ctx context.Context, name string, argv, env []string) (*Guest, error) {
+	fetch := exec.CommandContext(ctx, checkout.Path("tests/kernel/kernel.sh"))
+	fetch.Stderr = os.Stderr
+	if err := fetch.Run(); err != nil {
+		return nil, fmt.Errorf("fetch a kernel: %w", err)
+	}
 	ctl, err := os.MkdirTemp(m.Dir, name)
 	if err != nil {
 		return nil, err

@@ -49,8 +49,9 @@ func onMachines(name string, minutes float64, selection, shows string) part {
 func longParts() []part {
 	return []part{
 		{
-			name: "race", shows: "all packages with the race detector", minutes: 12, cores: 2, cluster: true, needs: []command{buildReleased},
-			run: []command{test("-race -timeout 1h", slices.Concat(concurrent, computing, []string{"./pkg/ceph/native"})...)},
+			name: "race", shows: "all packages with the race detector", minutes: 12, cores: 2, cluster: true,
+			needs: []command{buildReleased, installBrowser},
+			run:   []command{test("-race -timeout 1h", slices.Concat(unitTested(), withoutRace, []string{needsCluster})...)},
 		},
 		{
 			name: "fuzz", shows: "every reader of foreign bytes, for FUZZ_TIME (30s)", minutes: 45, cores: 2,
@@ -186,7 +187,7 @@ func longParts() []part {
 		},
 		{
 			name: "web", shows: "a stack created and grown, and an encrypted OSD replaced, in Chromium; axe-core on every page in every state",
-			minutes: 9, cores: 1.5,
+			minutes: 9, cores: 1.5, needs: []command{installBrowser},
 			run: []command{test("-timeout 1h -run WebPage", "./tests/kernel"), test("-timeout 1h", "./pkg/web")},
 		},
 		{
@@ -195,8 +196,8 @@ func longParts() []part {
 				"members, clients, backups, shares; three machines that are upgraded under writes",
 			minutes: 38, cores: 0.7, needs: []command{buildReleased},
 			run: []command{
-				test("-timeout 1h", "./tests/upgrade/holdfast"), test("-timeout 1h -run Released", "./pkg/machine/certstore", "./tests/kernel"),
 				test("-timeout 1h -run "+keptMemberTests, "./tests/machine/cluster"),
+				test("-timeout 1h", "./tests/upgrade/holdfast"), test("-timeout 1h -run Released", "./pkg/machine/certstore", "./tests/kernel"),
 			},
 		},
 		onMachines("outages", 36, "-run "+outageTests, "several machines: each one fails, cold boots, second failures, new addresses"),
@@ -305,7 +306,7 @@ func longParts() []part {
 			run:   []command{test("-timeout 1h -run TestPodsUnderAdministratorsRules$", "./tests/kube/operator")},
 		},
 		{
-			name: "operator-growth", minutes: 20, cores: 1, holds: "kubernetes",
+			name: "operator-growth", minutes: 20, cores: 1, holds: "kubernetes", needs: []command{installBrowser},
 			shows: "the system parts kube-ceph and kube-growth on one cluster: it grows while it has buckets, and is then deleted and recreated",
 			run:   []command{test("-timeout 1h -run TestGrowthOfAClusterInUse$", "./tests/kube/operator")},
 		},

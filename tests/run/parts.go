@@ -1,5 +1,15 @@
 package main
 
+import (
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
+)
+
 // The tests of the main job. `make test` runs them, and `make test-system` runs the other tests of their packages.
 const (
 	lifeTests  = "^(TestLife|TestVolumesKeepTheirDataAfterARestart)$"
@@ -26,17 +36,17 @@ func quickParts() []part {
 			run: []command{tool("tests/check.sh"), tool("go vet ./...")},
 		},
 		{
-			name: "race", shows: "unit tests of services, drivers and adapters, most with the race detector", minutes: 5.5, cores: 1,
+			name: "race", shows: "most unit tests, with the race detector", minutes: 5.5, cores: 1,
 			after: checked,
 			run: []command{
-				test("-race -timeout 30m -skip "+passphraseTests, concurrent...), test("-run "+passphraseTests, "./csi/kms"),
+				test("-race -timeout 30m -skip "+passphraseTests, unitTested()...), test("-run "+passphraseTests, "./csi/kms"),
 			},
 		},
 		{
 			name: "rules", shows: "unit tests of placement, CRUSH, layouts, disk images and the command line; the charts; the Debian package",
 			minutes: 9, cores: 1, after: checked,
 			run: []command{
-				test("-timeout 30m", computing...),
+				test("-timeout 30m", withoutRace...),
 				testModule("", "deploy/monitoring/boards"),
 				test("-timeout 10m -skip Reboot", "./tests/packaging/deb"), test("-run TestAllMembersMove", "./pkg/control/coordinator/raftnode"),
 			},
@@ -62,30 +72,30 @@ func quickParts() []part {
 	}
 }
 
-// concurrent lists the packages in which goroutines share state. ./pkg/ceph/native is one too, but needs a cluster.
-var concurrent = []string{
-	"./cmd/...", "./csi/...", "./images/...", "./pkg/backup/bucket", "./pkg/backup/mirror/...", "./pkg/base/...", "./pkg/ceph",
-	"./pkg/ceph/cephtest",
-	"./pkg/ceph/config", "./pkg/ceph/daemon", "./pkg/ceph/headroom", "./pkg/ceph/osd", "./pkg/ceph/osd/backingfile", "./pkg/ceph/rescue",
-	"./pkg/ceph/s3", "./pkg/ceph/survey", "./pkg/control/agent/...", "./pkg/control/coordinator", "./pkg/control/coordinator/coordinatorapi",
-	"./pkg/control/coordinator/raftnode", "./pkg/control/pools", "./pkg/control/rebalance", "./pkg/control/support", "./pkg/disk",
-	"./pkg/disk/enclosure", "./pkg/disk/filesystem", "./pkg/disk/lvm", "./pkg/disk/md", "./pkg/disk/nas", "./pkg/disk/partition/sfdisk",
-	"./pkg/disk/raid/stacksteps", "./pkg/disk/signature", "./pkg/disk/smart", "./pkg/health/metrics", "./pkg/machine/datadir",
-	"./pkg/machine/failover", "./pkg/machine/supervisor/...", "./pkg/web/backend", "./pkg/web/model",
+// needsCluster is tested by the part "ceph", with the race detector.
+const needsCluster = "./pkg/ceph/native"
+
+// withoutRace lists the exceptions from the race detector: CPU-bound packages, which it would slow tenfold, and the tests of tools. Only
+// `make test-long PARTS=race` uses it for them. `go test` starts packages in this order, so the slowest are first: they would otherwise run
+// last, with a CPU idle.
+var withoutRace = []string{
+	"./pkg/placement/...", "./pkg/cli/...", "./pkg/disk/vdisk/...", "./deploy/internal/licenses", "./pkg/backup", "./pkg/backup/restic",
+	"./pkg/control/coordinator/fsm", "./pkg/disk/partition/edit", "./pkg/disk/raid/layout", "./pkg/disk/raid/stack", "./pkg/web",
+	"./pkg/web/accounts", "./tests/arch", "./tests/bench/...", "./tests/kube/backup", "./tests/kube/charts", "./tests/machine/model",
+	"./tests/packaging/cli", "./tests/packaging/image", "./tests/run", "./tests/upgrade/holdfast/...",
 }
 
-// computing lists the remaining, CPU-bound packages. The race detector would slow them tenfold, so only `make test-long PARTS=race` uses it
-// for them. `go test` starts packages in this order, so the slowest are first: they would otherwise run last, with a CPU idle.
-var computing = []string{
-	"./pkg/placement/...", "./pkg/cli/...", "./pkg/disk/vdisk/...", "./deploy/internal/licenses", "./pkg/backup", "./pkg/backup/browse",
-	"./pkg/backup/restic", "./pkg/backup/retention", "./pkg/backup/schedule", "./pkg/ceph/changes", "./pkg/ceph/commands",
-	"./pkg/ceph/config/cephconf", "./pkg/ceph/config/csiuser", "./pkg/ceph/osd/osdhold", "./pkg/ceph/rescue/rookstore", "./pkg/ceph/sizing",
-	"./pkg/control/admin", "./pkg/control/coordinator/fsm", "./pkg/control/notify", "./pkg/control/preflight", "./pkg/control/rollout/...",
-	"./pkg/disk/partition", "./pkg/disk/partition/edit", "./pkg/disk/raid/layout", "./pkg/disk/raid/stack", "./pkg/disk/usb", "./pkg/health",
-	"./pkg/health/alerts", "./pkg/health/codes", "./pkg/health/pgstate", "./pkg/kube/...", "./pkg/machine/backups", "./pkg/machine/bench",
-	"./pkg/machine/certstore/...", "./pkg/machine/child", "./pkg/machine/clientfile", "./pkg/machine/gateway", "./pkg/machine/keyrotation",
-	"./pkg/machine/members", "./pkg/machine/mounts", "./pkg/machine/roster", "./pkg/machine/settingscopy", "./pkg/machine/shares",
-	"./pkg/machine/volumeops", "./pkg/machine/webpage/...", "./pkg/share/...", "./pkg/web", "./pkg/web/accounts", "./tests/arch",
-	"./tests/bench/...", "./tests/kube/backup", "./tests/kube/charts", "./tests/machine/model", "./tests/packaging/cli",
-	"./tests/packaging/image", "./tests/run", "./tests/upgrade/holdfast/...",
+// unitTested returns the product's other packages that have tests, so a new one gets the race detector.
+func unitTested() (list []string) {
+	others := test("", slices.Concat(withoutRace, []string{needsCluster})...)
+	for _, top := range []string{"cmd", "csi", "images", "pkg"} {
+		// TestEveryPackageIsTested fails if a directory cannot be read.
+		_ = fs.WalkDir(os.DirFS(checkout.Path(".")), top, func(file string, _ fs.DirEntry, err error) error {
+			if name := "./" + path.Dir(file); strings.HasSuffix(file, "_test.go") && !others.covers(name) && !slices.Contains(list, name) {
+				list = append(list, name)
+			}
+			return err
+		})
+	}
+	return list
 }

@@ -2,9 +2,10 @@ package main
 
 import "slices"
 
-// Commands that build the programs which tests start.
+// Commands that build or install the programs which tests start.
 var (
 	buildKubernetes = tool("go run ./tests/kube/hfkube build")
+	installBrowser  = tool("tests/deps.sh browser")
 	buildReleased   = test("-timeout 1h", "./tests/upgrade/holdfast/released")
 )
 

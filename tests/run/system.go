@@ -22,13 +22,13 @@ func systemParts() []part {
 		},
 		{
 			name: "kube-ceph", shows: "three nodes of Kubernetes whose disks become a Ceph cluster", minutes: 11, cores: 1.2,
-			holds: "kubernetes",
-			run:   []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
+			holds: "kubernetes", needs: []command{installBrowser},
+			run: []command{test("-timeout 40m -run TestCephOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
 			name: "kube-growth", shows: "such a cluster gets more disks, and its leading coordinator dies while data moves", minutes: 9, cores: 1.2,
-			holds: "kubernetes",
-			run:   []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
+			holds: "kubernetes", needs: []command{installBrowser},
+			run: []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
 			name: "kube-claims", shows: "OSDs and monitors on PersistentVolumeClaims", minutes: 8, cores: 1.2, holds: "kubernetes",
@@ -109,7 +109,8 @@ func systemParts() []part {
 		},
 		{
 			name: "web-tasks", shows: "logins, shares, buckets, backups, restores, dead disks and maintenance in Chromium", minutes: 12, cores: 1,
-			run: []command{test("-timeout 40m -run "+pageTests, "./tests/machine/cluster")},
+			needs: []command{installBrowser},
+			run:   []command{test("-timeout 40m -run "+pageTests, "./tests/machine/cluster")},
 		},
 		{
 			name: "shares-failover", shows: "the shares move to another machine while clients write", minutes: 5, cores: 0.8,
@@ -125,7 +126,8 @@ func systemParts() []part {
 		},
 		{
 			name: "web", shows: "the web page in Chromium: on a real cluster, and with axe-core on examples", minutes: 2, cores: 0.8,
-			run: []command{test("-timeout 30m", "./pkg/web"), test("-timeout 30m", "./tests/machine/web")},
+			needs: []command{installBrowser},
+			run:   []command{test("-timeout 30m", "./pkg/web"), test("-timeout 30m", "./tests/machine/web")},
 		},
 		{
 			name: "faults", shows: "a cluster that breaks under the services", minutes: 2, cores: 0.4,

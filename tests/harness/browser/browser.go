@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	"github.com/holdfast-storage/holdfast/tests/harness/checkout"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
@@ -33,7 +34,7 @@ func Start(t testing.TB) *Browser {
 	t.Helper()
 	path, err := exec.LookPath(cmp.Or(os.Getenv("HOLDFAST_CHROMIUM"), "chromium"))
 	if err != nil {
-		tier.Missing(t, "needs chromium: run tests/deps.sh")
+		tier.Missing(t, "needs chromium: run tests/deps.sh browser")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.DisableGPU, chromedp.IgnoreCertErrors,
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
@@ -231,10 +232,13 @@ func (b *Browser) Screenshot(path string) {
 // Violations runs axe-core on the page, for WCAG 2.2 AA and axe's best practices.
 func (b *Browser) Violations() []string {
 	b.t.Helper()
+	if out, err := exec.CommandContext(b.ctx, checkout.Path("tests/harness/browser/axe.sh")).CombinedOutput(); err != nil {
+		tier.Missing(b.t, fmt.Sprintf("needs axe-core: %v: %s", err, out))
+	}
 	cache, _ := os.UserCacheDir()
 	axe, err := os.ReadFile(filepath.Join(cache, "holdfast", "axe-core", "axe.min.js"))
 	if err != nil {
-		tier.Missing(b.t, "needs axe-core: run tests/harness/browser/axe.sh")
+		b.t.Fatal(err)
 	}
 	if !Evaluate[bool](b, "'axe' in window") {
 		Evaluate[bool](b, string(axe)+"\n;true")

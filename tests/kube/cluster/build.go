@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -25,6 +26,15 @@ const (
 	registryVersion    = "3.2.0"
 )
 
+// condaVersion is the newest Kubernetes on conda-forge.
+const condaVersion = "1.34.3"
+
+// usesConda reports whether Kubernetes is installed from conda-forge instead of being built. Its specs need their own version.
+func usesConda() bool {
+	_, err := exec.LookPath("micromamba")
+	return err == nil && os.Getenv("HOLDFAST_CONFORMANCE") == ""
+}
+
 // program returns the path of a built program.
 func (c *Cluster) program(name string) string { return filepath.Join(c.programDir(), name) }
 
@@ -39,11 +49,14 @@ func (c *Cluster) programDir() string {
 		}
 		digest.Write(data)
 	}
-	return filepath.Join(c.Cache, "kube-"+kubernetesVersion+"-"+hex.EncodeToString(digest.Sum(nil)[:6]))
+	version := kubernetesVersion
+	if usesConda() {
+		version = condaVersion
+	}
+	return filepath.Join(c.Cache, "kube-"+version+"-"+hex.EncodeToString(digest.Sum(nil)[:6]))
 }
 
-// build builds the Kubernetes programs once (ten minutes on two cores with a cold build cache), and the tests' helper and backup client
-// every time.
+// build gets the cluster's programs once, and builds the tests' helper and backup client every time.
 func (c *Cluster) build(ctx context.Context) error {
 	for _, dir := range []string{c.programDir(), c.Dir} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -66,8 +79,10 @@ func (c *Cluster) build(ctx context.Context) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("look at built programs: %w", err)
 	}
-	c.Log.Info("building Kubernetes, etcd, the sidecars and the registry; the first time takes several minutes", "dir", c.programDir())
-	if err := c.buildKubernetes(ctx); err != nil {
+	if err := c.getKubernetes(ctx); err != nil {
+		return err
+	}
+	if err := c.buildOthers(ctx); err != nil {
 		return err
 	}
 	if err := os.WriteFile(stamp, nil, 0o644); err != nil {
@@ -100,18 +115,49 @@ func kubernetesFlags() string {
 		version, kubernetesVersion, major, minor)
 }
 
-func (c *Cluster) buildKubernetes(ctx context.Context) error {
-	flags := kubernetesFlags()
-	arguments := []string{"-ldflags", flags, "-o", c.programDir() + "/"}
-	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"} {
+func (c *Cluster) getKubernetes(ctx context.Context) error {
+	names := []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"}
+	if usesConda() {
+		return c.installKubernetes(ctx, names)
+	}
+	c.Log.Info("building Kubernetes, which takes about ten minutes", "version", kubernetesVersion, "dir", c.programDir())
+	arguments := []string{"-ldflags", kubernetesFlags(), "-o", c.programDir() + "/"}
+	for _, name := range names {
 		arguments = append(arguments, "k8s.io/kubernetes/cmd/"+name)
 	}
-	arguments = append(arguments, "./pause")
-	if err := c.goBuild(ctx, "tests/kube/build", arguments...); err != nil {
-		return err
+	return c.goBuild(ctx, "tests/kube/build", arguments...)
+}
+
+func (c *Cluster) installKubernetes(ctx context.Context, names []string) error {
+	c.Log.Info("installing Kubernetes from conda-forge", "version", condaVersion, "dir", c.programDir())
+	work, err := os.MkdirTemp(c.programDir(), "conda")
+	if err != nil {
+		return fmt.Errorf("install Kubernetes: %w", err)
 	}
-	if err := c.goBuild(ctx, "tests/kube/build", "-ldflags", flags, "-o", c.program("etcd"), "go.etcd.io/etcd/server/v3"); err != nil {
-		return err
+	defer os.RemoveAll(work)
+	arguments := []string{"create", "--quiet", "--yes", "--prefix", filepath.Join(work, "env"), "--channel", "conda-forge"}
+	for _, part := range []string{"server", "node", "client"} {
+		arguments = append(arguments, "kubernetes-"+part+"="+condaVersion)
+	}
+	_, err = c.Runner.Run(ctx, command.Cmd{Name: "micromamba", Args: arguments})
+	for _, name := range names {
+		if err == nil {
+			err = os.Rename(filepath.Join(work, "env", "bin", name), c.program(name))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("install Kubernetes: %w", err)
+	}
+	return nil
+}
+
+// buildOthers builds the programs of which neither Debian nor conda-forge has a recent version.
+func (c *Cluster) buildOthers(ctx context.Context) error {
+	c.Log.Info("building etcd, the sidecars and the registry, which takes several minutes", "dir", c.programDir())
+	for name, source := range map[string]string{"pause": "./pause", "etcd": "go.etcd.io/etcd/server/v3"} {
+		if err := c.goBuild(ctx, "tests/kube/build", "-ldflags", "-s -w", "-o", c.program(name), source); err != nil {
+			return err
+		}
 	}
 	// The sidecars have their own module, because they need newer libraries than Kubernetes.
 	if err := c.goBuild(ctx, "tests/kube/sidecars", "-ldflags", "-s -w", "-o", c.programDir()+"/", "tool"); err != nil {

@@ -101,17 +101,14 @@ func build(t testing.TB, commit, work string) {
 			t.Fatal(err)
 		}
 	}
-	programs := map[string]string{"holdfast": "CGO_ENABLED=0", "holdfastd": "CGO_ENABLED=1"}
-	if commit != Commit {
-		programs["holdfast-operator"] = "CGO_ENABLED=1"
+	arguments := []string{"build", "-mod=mod", "-trimpath", "-ldflags", "-s -w -X main.version=released", "-o", work + "/bin/"}
+	arguments = append(arguments, "./cmd/holdfast", "./cmd/holdfastd")
+	if commit == Second || commit == Latest { // no test runs the other operators
+		arguments = append(arguments, "./cmd/holdfast-operator")
 	}
-	for program, cgo := range programs {
-		cmd := goCommand(source, "build", "-mod=mod", "-trimpath", "-ldflags", "-s -w -X main.version=released",
-			"-o", filepath.Join(work, "bin", program), "./cmd/"+program)
-		cmd.Env = append(cmd.Env, cgo)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build %s of commit %.7s: %v\n%s", program, commit, err, out)
-		}
+	t.Logf("building commit %.7s", commit)
+	if out, err := goCommand(source, arguments...).CombinedOutput(); err != nil {
+		t.Fatalf("build commit %.7s: %v\n%s", commit, err, out)
 	}
 }
 
