@@ -3,6 +3,8 @@ package controller_test
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -104,21 +106,7 @@ func (b *bench) clear(t *testing.T) {
 	for name := range b.asked.groups {
 		b.must(t, b.dropGroup(t, name))
 	}
-	for _, request := range b.asked.volumes { // a volume cannot be deleted before its copies have their files
-		if b.driver == storage.CephFS && request.GetVolumeContentSource() != nil {
-			_, _ = b.CreateVolume(t.Context(), request) // the repetition below checks the result
-		}
-	}
-	for name, request := range b.asked.volumes {
-		response, err := b.CreateVolume(t.Context(), request)
-		if errors.Is(err, fault.NotFound) && request.GetVolumeContentSource() != nil {
-			continue // the volume's source was already deleted
-		}
-		if err != nil {
-			t.Fatalf("ask for volume %s again: %v", name, err)
-		}
-		b.must(t, b.remove(t, response.GetVolume().GetVolumeId()))
-	}
+	b.removeVolumes(t)
 	for name, request := range b.asked.snapshotRequests {
 		if _, err := b.CreateSnapshot(t.Context(), request); err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Aborted) {
 			t.Fatalf("ask for snapshot %s again: %v", name, err)
@@ -135,6 +123,44 @@ func (b *bench) clear(t *testing.T) {
 	if left := b.left(t); len(left) != 0 {
 		t.Fatalf("left %v", left)
 	}
+}
+
+// removeVolumes deletes the sources before their copies. Only a CephFS volume with an unfinished clone may refuse, and that clone must then
+// succeed.
+func (b *bench) removeVolumes(t *testing.T) {
+	t.Helper()
+	refused := map[string]bool{}
+	for _, isCopy := range []bool{false, true} {
+		for name, request := range b.asked.volumes {
+			source := request.GetVolumeContentSource()
+			if (source != nil) != isCopy {
+				continue
+			}
+			response, err := b.CreateVolume(t.Context(), request)
+			if errors.Is(err, fault.NotFound) && isCopy && !refused[source.GetVolume().GetVolumeId()] {
+				continue // the volume's source was already deleted
+			}
+			if err != nil {
+				t.Fatalf("ask for volume %s again: %v", name, err)
+			}
+			id := response.GetVolume().GetVolumeId()
+			err = b.remove(t, id)
+			if refused[id] = errors.Is(err, fault.Busy) && b.driver == storage.CephFS && b.isCloned(id); !refused[id] {
+				b.must(t, err)
+			}
+		}
+	}
+	for id, wasRefused := range refused {
+		if wasRefused {
+			b.must(t, b.remove(t, id))
+		}
+	}
+}
+
+func (b *bench) isCloned(id string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(b.asked.volumes)), func(r *csi.CreateVolumeRequest) bool {
+		return r.GetVolumeContentSource().GetVolume().GetVolumeId() == id
+	})
 }
 
 // A creation that was interrupted during rollback leaves an image that opens but is not listed. Such an image cannot be cloned.

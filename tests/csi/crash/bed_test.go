@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
@@ -71,28 +72,26 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// evict evicts a process's CephFS sessions. Otherwise the MDS would evict them only a minute after the process died, and other clients
-// would wait that long for the process's caps.
-func (b *bed) evict(pid int) error {
-	out, err := b.cluster.TryTool("ceph", "tell", "mds.a", "client", "ls")
-	if err != nil {
-		return err
-	}
-	var sessions []struct {
-		ID       int64                `json:"id"`
-		Metadata struct{ PID string } `json:"client_metadata"`
-	}
-	if err := json.Unmarshal([]byte(out), &sessions); err != nil {
-		return err
-	}
-	for _, s := range sessions {
-		if s.Metadata.PID == strconv.Itoa(pid) {
-			if _, err := b.cluster.TryTool("ceph", "tell", "mds.a", "client", "evict", "id="+strconv.FormatInt(s.ID, 10)); err != nil {
-				return err
-			}
+// awaitSuccessor restarts a killed controller, which must evict its predecessor's shared mount. The MDS would do so only after a minute.
+// The sessions of a copy are left to the controller that repeats or deletes the copy.
+func (b *bed) awaitSuccessor(s *services.Services) error {
+	dead := strconv.Itoa(s.Process().Pid)
+	s.Restart()
+	const failure = "the successor has not evicted the shared mount"
+	return wait.Within(b.t.Context(), 30*time.Second, failure, "the MDS's sessions", func(context.Context) (bool, error) {
+		out, err := b.cluster.TryTool("ceph", "tell", "mds.a", "client", "ls")
+		if err != nil {
+			return false, err
 		}
-	}
-	return nil
+		type session struct {
+			Metadata struct{ PID, UUID string } `json:"client_metadata"`
+		}
+		var sessions []session
+		err = json.Unmarshal([]byte(out), &sessions)
+		return !slices.ContainsFunc(sessions, func(s session) bool {
+			return s.Metadata.PID == dead && !strings.HasSuffix(s.Metadata.UUID, "-source") && !strings.HasSuffix(s.Metadata.UUID, "-target")
+		}), err
+	})
 }
 
 // subject is a named volume under test, with its expected properties.

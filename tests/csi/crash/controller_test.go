@@ -188,7 +188,7 @@ func (r *run) count() {
 	if a.err != nil {
 		r.t.Fatal(a.err)
 	}
-	r.under(func(c csi.ControllerClient, _ int, p *page) {
+	r.under(func(c csi.ControllerClient, _ *services.Services, p *page) {
 		p.arm(r.kind, 0, 0)
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 		defer cancel()
@@ -208,7 +208,7 @@ func (r *run) count() {
 }
 
 // under starts a controller with the shim loaded, and calls do once the controller is connected to the cluster.
-func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
+func (r *run) under(do func(c csi.ControllerClient, s *services.Services, p *page)) {
 	page, env, free := r.shim.newPage(r.t)
 	defer free()
 	s := services.Start(r.t, r.cluster, services.Options{Services: "controller", Drivers: r.driver, Env: env, Quiet: true})
@@ -223,7 +223,7 @@ func (r *run) under(do func(c csi.ControllerClient, pid int, p *page)) {
 			r.t.Fatal(err)
 		}
 	}
-	do(c, s.Process().Pid, page)
+	do(c, s, page)
 }
 
 // comeBack reports whether an error tells the caller to retry, as for a copy in progress.
@@ -245,7 +245,7 @@ func (a *attempt) strike() {
 	if a.err != nil {
 		return
 	}
-	a.under(func(c csi.ControllerClient, pid int, p *page) {
+	a.under(func(c csi.ControllerClient, s *services.Services, p *page) {
 		ctx, cancel := context.WithTimeout(a.t.Context(), time.Minute)
 		defer cancel()
 		p.arm(a.kind, a.at, unix.SIGKILL)
@@ -254,7 +254,7 @@ func (a *attempt) strike() {
 		if a.dead = a.err != nil && p.passed() >= a.at; a.dead {
 			a.subject, a.err = before, nil // the response never arrived
 			if a.run.driver == "cephfs" {  // its sessions would delay the other attempts, which are all struck before any is healed
-				a.err = a.evict(pid)
+				a.err = a.awaitSuccessor(s)
 			}
 		}
 		if comeBack(a.err) {
