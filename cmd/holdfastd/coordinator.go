@@ -220,6 +220,10 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *pki.Store, log *slo
 		store.Follow(ctx, certReloadInterval, func(err error) { log.Warn("cannot load the new certificate", logging.KeyError, err) })
 		return nil
 	})
+	work.Go(func() error {
+		server.FollowVersions(ctx)
+		return nil
+	})
 	work.Go(func() error { return api.Serve(port.For(pki.GRPC)) })
 	work.Go(func() error {
 		<-ctx.Done()

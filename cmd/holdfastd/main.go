@@ -42,7 +42,8 @@ func newRoot() *cobra.Command {
 	flags.BoolP("help", "h", false, "show help for the command")
 	root.Flags().BoolP("version", "v", false, "show the version of this program")
 	root.AddCommand(csiCommand(), probeCommand(), attachCommand(), standaloneCommand(), machineRescueCommand(), agentCommand(),
-		coordinatorCommand(), cephCommand(), operatorCommand(), restartCommand(), uiCommand(), sharesCommand(), takeoverCommand())
+		coordinatorCommand(), cephCommand(), operatorCommand(), restartCommand(), uiCommand(), sharesCommand(), takeoverCommand(),
+		clusterVersionCommand())
 	root.CompletionOptions.DisableDefaultCmd = true
 	manual.Install(root)
 	return root

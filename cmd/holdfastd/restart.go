@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/process"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/members"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
 
@@ -76,13 +79,20 @@ const (
 
 // cluster first restarts the services of a supervisor one after another, then the supervisor itself.
 func (r restarter) cluster(ctx context.Context, supervisor process.Replaced, old []process.Replaced) error {
-	client := supervisorapi.NewClient(supervisor.Flag("--data-dir"))
+	dir := supervisor.Flag("--data-dir")
+	client := supervisorapi.NewClient(dir)
 	status, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if status.State == statusapi.StateStopping {
 		return nil // the supervisor's services are stopping anyway
+	}
+	if status.Machines != nil && len(status.Machines.List) > 1 {
+		certs := filepath.Join(supervisorapi.CoordinatorDir(dir), installation.MemberDir)
+		if err := members.CheckRunningVersion(ctx, dir, certs, status.Machines.This); err != nil {
+			return err
+		}
 	}
 	for _, d := range status.Daemons {
 		i := slices.IndexFunc(old, func(p process.Replaced) bool { return p.PID == d.PID })

@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // capsInterval is the pause between two checks of a cluster whose caps are not known to suffice.
 const capsInterval = time.Minute
 

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -114,14 +114,10 @@ func readMounts(place string) mountRecord {
 }
 
 func (c *Client) saveMounts(id string, m mountRecord) error {
-	data, err := json.Marshal(m)
-	if err != nil {
-		return fmt.Errorf("encode mounts: %w", err)
-	}
 	if err := os.MkdirAll(c.recordDir(id), 0o700); err != nil {
 		return fmt.Errorf("record the mount: %w", err)
 	}
-	return durable.WriteFile(filepath.Join(c.recordDir(id), mountsFile), data, 0o600)
+	return document.RewriteFile(filepath.Join(c.recordDir(id), mountsFile), m, 0o600)
 }
 
 // Hold publishes a block volume to this node without mounting it, so that no other node gets it. Unmount releases it.

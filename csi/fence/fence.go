@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -151,16 +152,16 @@ func (s Store[T]) Read(ctx context.Context, name string) (*Stored[T], error) {
 
 // Write replaces old by value; a nil old creates the object. The error is fault.Aborted if the object changed meanwhile.
 func (s Store[T]) Write(ctx context.Context, name string, old *Stored[T], value T) (*Stored[T], error) {
-	raw, err := json.Marshal(value)
+	var before []byte
+	if old != nil {
+		before = old.raw
+	}
+	raw, err := document.Rewrite(before, value)
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", name, err)
 	}
 	missing := (granule - len(raw)%granule) % granule
 	raw = append(raw, bytes.Repeat([]byte(" "), missing)...)
-	var before []byte
-	if old != nil {
-		before = old.raw
-	}
 	if bytes.Equal(before, raw) {
 		return old, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/csi/attach"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
@@ -98,11 +99,7 @@ func (s *store) load(volume string) (*staged, error) {
 
 // save replaces the file atomically, even across a power failure.
 func (s *store) save(v *staged) error {
-	data, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode state of volume: %w", err)
-	}
-	if err := durable.WriteFile(s.path(v.Volume), data, 0o600); err != nil {
+	if err := document.RewriteFile(s.path(v.Volume), v, 0o600); err != nil {
 		return fmt.Errorf("save state of volume: %w", err)
 	}
 	return nil

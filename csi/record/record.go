@@ -9,7 +9,6 @@ package record
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"maps"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/kms"
 	"github.com/holdfast-storage/holdfast/csi/request/topology"
 	"github.com/holdfast-storage/holdfast/csi/volumeid"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
@@ -119,6 +119,8 @@ type Record struct {
 	Unmade bool `json:"unmade,omitempty"`
 	// Resumed is set if an earlier call started to create this incarnation, and may still be running.
 	Resumed bool `json:"-"`
+
+	Unknown document.Unknown `json:"-"`
 }
 
 // OwnerTemporary is a key of Record.Owner. It marks a clone that exists only briefly, and is therefore not worth flattening.
@@ -284,7 +286,7 @@ const granule = 1024
 
 // encode returns r as JSON, padded with spaces.
 func encode(r *Record) ([]byte, error) {
-	data, err := json.Marshal(r)
+	data, err := document.Encode(r, r.Unknown)
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +300,8 @@ var errDamaged = errors.New("record cannot be read")
 // decode parses a record, and refuses one from a newer version of Holdfast.
 func decode(key string, data []byte) (*Record, error) {
 	var r Record
-	if err := json.Unmarshal(data, &r); err != nil {
+	var err error
+	if r.Unknown, err = document.Decode(data, &r); err != nil {
 		return nil, fault.New(fault.Precondition, "record %s: %w: %w", key, errDamaged, err)
 	}
 	if r.Version != 1 {

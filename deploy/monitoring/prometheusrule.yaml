@@ -737,7 +737,10 @@ spec:
           `holdfast down` and then `holdfast up`.{{ else if eq $labels.code "HF-UPGRADE-PENDING"
           }}Install the same version of Ceph on all machines, then run `holdfast upgrade`
           on one of them. Before the first `holdfast invite`, run `holdfast down`
-          and `holdfast up` instead.{{ else if eq $labels.code "HF-VOLUME-CACHED"
+          and `holdfast up` instead.{{ else if eq $labels.code "HF-VERSIONS-MIXED"
+          }}Start these members, and upgrade Holdfast on them. Remove a lost machine
+          with `holdfast nodes remove NAME`. On Kubernetes, wait for the pods to restart,
+          or set a newer `spec.cephVersion.image`.{{ else if eq $labels.code "HF-VOLUME-CACHED"
           }}If your programs share files in this way, unmount the volume. Mount it
           again without --page-cache, or under a kernel that has the module ceph.{{
           else if eq $labels.code "HF-VOLUME-OPEN" }}Run `chmod o-w PATH`, or `chmod
@@ -802,21 +805,24 @@ spec:
           else if eq $labels.code "HF-UP-INCOMPLETE" }}The remaining startup steps
           have not run, so the CSI services may not be running.{{ else if eq $labels.code
           "HF-UPGRADE-PENDING" }}None for now. A reboot would start the new version
-          in an order that Ceph may not support.{{ else if eq $labels.code "HF-VOLUME-CACHED"
-          }}A program on this machine may read old data from an open file that another
-          machine is changing, even under a lock. Programs that do not share open
-          files are not affected.{{ else if eq $labels.code "HF-VOLUME-OPEN" }}Any
-          local account can delete or replace the files in that root. A setuid program
-          or a device file that came from an NFS client, a mirror, a backup or an
-          image gives local accounts other rights.{{ else if eq $labels.code "HF-VOLUME-ORPHANS"
-          }}Orphans use space. If the creation of a claim''s volume is unfinished,
-          the claim stays pending.{{ else if eq $labels.code "HF-VOLUME-OUTDATED"
-          }}With ceph-fuse, a program may read old data. With RBD in user space, an
-          outage of two minutes shuts the file system down, and its unsynced writes
-          are lost.{{ else if eq $labels.code "HF-VOLUME-WAITS" }}A program that uses
-          such a file or directory waits until that machine returns, or until Ceph
-          evicts its client. That takes one to five minutes. Other files and RBD volumes
-          are not affected by this.{{ end }}'
+          in an order that Ceph may not support.{{ else if eq $labels.code "HF-VERSIONS-MIXED"
+          }}None: the upgraded members keep using the old formats. If the message
+          calls a member too old, it may drop settings that it does not know.{{ else
+          if eq $labels.code "HF-VOLUME-CACHED" }}A program on this machine may read
+          old data from an open file that another machine is changing, even under
+          a lock. Programs that do not share open files are not affected.{{ else if
+          eq $labels.code "HF-VOLUME-OPEN" }}Any local account can delete or replace
+          the files in that root. A setuid program or a device file that came from
+          an NFS client, a mirror, a backup or an image gives local accounts other
+          rights.{{ else if eq $labels.code "HF-VOLUME-ORPHANS" }}Orphans use space.
+          If the creation of a claim''s volume is unfinished, the claim stays pending.{{
+          else if eq $labels.code "HF-VOLUME-OUTDATED" }}With ceph-fuse, a program
+          may read old data. With RBD in user space, an outage of two minutes shuts
+          the file system down, and its unsynced writes are lost.{{ else if eq $labels.code
+          "HF-VOLUME-WAITS" }}A program that uses such a file or directory waits until
+          that machine returns, or until Ceph evicts its client. That takes one to
+          five minutes. Other files and RBD volumes are not affected by this.{{ end
+          }}'
         runbook_url: '{{ if eq $labels.code "HF-ARRAY-PARITY-LOG" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-parity-log{{
           else if eq $labels.code "HF-BACKUP-LOCAL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-local{{
           else if eq $labels.code "HF-BUCKET-DAMAGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-bucket-damaged{{
@@ -844,6 +850,7 @@ spec:
           else if eq $labels.code "HF-SUPERVISOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-supervisor-down{{
           else if eq $labels.code "HF-UP-INCOMPLETE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-up-incomplete{{
           else if eq $labels.code "HF-UPGRADE-PENDING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-upgrade-pending{{
+          else if eq $labels.code "HF-VERSIONS-MIXED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-versions-mixed{{
           else if eq $labels.code "HF-VOLUME-CACHED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-cached{{
           else if eq $labels.code "HF-VOLUME-OPEN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-open{{
           else if eq $labels.code "HF-VOLUME-ORPHANS" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-orphans{{
@@ -909,22 +916,24 @@ spec:
           }}The supervisor runs, but one step of starting the cluster fails. The supervisor
           repeats the step every 15 s.{{ else if eq $labels.code "HF-UPGRADE-PENDING"
           }}The machines have different versions of Ceph installed, or some daemons
-          still run an earlier version.{{ else if eq $labels.code "HF-VOLUME-CACHED"
-          }}This machine has mounted a CephFS volume with ceph-fuse and --page-cache,
-          and another machine has mounted it too, or Holdfast could not check that.{{
-          else if eq $labels.code "HF-VOLUME-OPEN" }}A mounted volume has an unsafe
-          default of an older version: every account can write to its root, or it
-          is mounted without nosuid and nodev.{{ else if eq $labels.code "HF-VOLUME-ORPHANS"
-          }}The last search for orphans found images, subvolumes, snapshots or volume
-          records that no volume needs, or whose creation or deletion was never finished.{{
-          else if eq $labels.code "HF-VOLUME-OUTDATED" }}A volume was mounted by an
-          earlier version. The process that serves the mount still has that version''s
-          unsafe settings.{{ else if eq $labels.code "HF-VOLUME-WAITS" }}This machine
-          has mounted a CephFS volume, and another machine does not respond, or the
-          metadata server reports waiting requests. CephFS lets a machine cache the
-          files that it uses, and others must wait until it gives them back.{{ end
-          }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity="HEALTH_ERR"})
+          still run an earlier version.{{ else if eq $labels.code "HF-VERSIONS-MIXED"
+          }}Some machines, coordinators or agents run an older Holdfast, or have not
+          reported their version. The cluster version rises when all have the new
+          one.{{ else if eq $labels.code "HF-VOLUME-CACHED" }}This machine has mounted
+          a CephFS volume with ceph-fuse and --page-cache, and another machine has
+          mounted it too, or Holdfast could not check that.{{ else if eq $labels.code
+          "HF-VOLUME-OPEN" }}A mounted volume has an unsafe default of an older version:
+          every account can write to its root, or it is mounted without nosuid and
+          nodev.{{ else if eq $labels.code "HF-VOLUME-ORPHANS" }}The last search for
+          orphans found images, subvolumes, snapshots or volume records that no volume
+          needs, or whose creation or deletion was never finished.{{ else if eq $labels.code
+          "HF-VOLUME-OUTDATED" }}A volume was mounted by an earlier version. The process
+          that serves the mount still has that version''s unsafe settings.{{ else
+          if eq $labels.code "HF-VOLUME-WAITS" }}This machine has mounted a CephFS
+          volume, and another machine does not respond, or the metadata server reports
+          waiting requests. CephFS lets a machine cache the files that it uses, and
+          others must wait until it gives them back.{{ end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VERSIONS-MIXED|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity="HEALTH_ERR"})
         > 0
       for: 5m
       labels:
@@ -1010,7 +1019,10 @@ spec:
           `holdfast down` and then `holdfast up`.{{ else if eq $labels.code "HF-UPGRADE-PENDING"
           }}Install the same version of Ceph on all machines, then run `holdfast upgrade`
           on one of them. Before the first `holdfast invite`, run `holdfast down`
-          and `holdfast up` instead.{{ else if eq $labels.code "HF-VOLUME-CACHED"
+          and `holdfast up` instead.{{ else if eq $labels.code "HF-VERSIONS-MIXED"
+          }}Start these members, and upgrade Holdfast on them. Remove a lost machine
+          with `holdfast nodes remove NAME`. On Kubernetes, wait for the pods to restart,
+          or set a newer `spec.cephVersion.image`.{{ else if eq $labels.code "HF-VOLUME-CACHED"
           }}If your programs share files in this way, unmount the volume. Mount it
           again without --page-cache, or under a kernel that has the module ceph.{{
           else if eq $labels.code "HF-VOLUME-OPEN" }}Run `chmod o-w PATH`, or `chmod
@@ -1075,21 +1087,24 @@ spec:
           else if eq $labels.code "HF-UP-INCOMPLETE" }}The remaining startup steps
           have not run, so the CSI services may not be running.{{ else if eq $labels.code
           "HF-UPGRADE-PENDING" }}None for now. A reboot would start the new version
-          in an order that Ceph may not support.{{ else if eq $labels.code "HF-VOLUME-CACHED"
-          }}A program on this machine may read old data from an open file that another
-          machine is changing, even under a lock. Programs that do not share open
-          files are not affected.{{ else if eq $labels.code "HF-VOLUME-OPEN" }}Any
-          local account can delete or replace the files in that root. A setuid program
-          or a device file that came from an NFS client, a mirror, a backup or an
-          image gives local accounts other rights.{{ else if eq $labels.code "HF-VOLUME-ORPHANS"
-          }}Orphans use space. If the creation of a claim''s volume is unfinished,
-          the claim stays pending.{{ else if eq $labels.code "HF-VOLUME-OUTDATED"
-          }}With ceph-fuse, a program may read old data. With RBD in user space, an
-          outage of two minutes shuts the file system down, and its unsynced writes
-          are lost.{{ else if eq $labels.code "HF-VOLUME-WAITS" }}A program that uses
-          such a file or directory waits until that machine returns, or until Ceph
-          evicts its client. That takes one to five minutes. Other files and RBD volumes
-          are not affected by this.{{ end }}'
+          in an order that Ceph may not support.{{ else if eq $labels.code "HF-VERSIONS-MIXED"
+          }}None: the upgraded members keep using the old formats. If the message
+          calls a member too old, it may drop settings that it does not know.{{ else
+          if eq $labels.code "HF-VOLUME-CACHED" }}A program on this machine may read
+          old data from an open file that another machine is changing, even under
+          a lock. Programs that do not share open files are not affected.{{ else if
+          eq $labels.code "HF-VOLUME-OPEN" }}Any local account can delete or replace
+          the files in that root. A setuid program or a device file that came from
+          an NFS client, a mirror, a backup or an image gives local accounts other
+          rights.{{ else if eq $labels.code "HF-VOLUME-ORPHANS" }}Orphans use space.
+          If the creation of a claim''s volume is unfinished, the claim stays pending.{{
+          else if eq $labels.code "HF-VOLUME-OUTDATED" }}With ceph-fuse, a program
+          may read old data. With RBD in user space, an outage of two minutes shuts
+          the file system down, and its unsynced writes are lost.{{ else if eq $labels.code
+          "HF-VOLUME-WAITS" }}A program that uses such a file or directory waits until
+          that machine returns, or until Ceph evicts its client. That takes one to
+          five minutes. Other files and RBD volumes are not affected by this.{{ end
+          }}'
         runbook_url: '{{ if eq $labels.code "HF-ARRAY-PARITY-LOG" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-array-parity-log{{
           else if eq $labels.code "HF-BACKUP-LOCAL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-backup-local{{
           else if eq $labels.code "HF-BUCKET-DAMAGED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-bucket-damaged{{
@@ -1117,6 +1132,7 @@ spec:
           else if eq $labels.code "HF-SUPERVISOR-DOWN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-supervisor-down{{
           else if eq $labels.code "HF-UP-INCOMPLETE" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-up-incomplete{{
           else if eq $labels.code "HF-UPGRADE-PENDING" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-upgrade-pending{{
+          else if eq $labels.code "HF-VERSIONS-MIXED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-versions-mixed{{
           else if eq $labels.code "HF-VOLUME-CACHED" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-cached{{
           else if eq $labels.code "HF-VOLUME-OPEN" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-open{{
           else if eq $labels.code "HF-VOLUME-ORPHANS" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-orphans{{
@@ -1182,22 +1198,24 @@ spec:
           }}The supervisor runs, but one step of starting the cluster fails. The supervisor
           repeats the step every 15 s.{{ else if eq $labels.code "HF-UPGRADE-PENDING"
           }}The machines have different versions of Ceph installed, or some daemons
-          still run an earlier version.{{ else if eq $labels.code "HF-VOLUME-CACHED"
-          }}This machine has mounted a CephFS volume with ceph-fuse and --page-cache,
-          and another machine has mounted it too, or Holdfast could not check that.{{
-          else if eq $labels.code "HF-VOLUME-OPEN" }}A mounted volume has an unsafe
-          default of an older version: every account can write to its root, or it
-          is mounted without nosuid and nodev.{{ else if eq $labels.code "HF-VOLUME-ORPHANS"
-          }}The last search for orphans found images, subvolumes, snapshots or volume
-          records that no volume needs, or whose creation or deletion was never finished.{{
-          else if eq $labels.code "HF-VOLUME-OUTDATED" }}A volume was mounted by an
-          earlier version. The process that serves the mount still has that version''s
-          unsafe settings.{{ else if eq $labels.code "HF-VOLUME-WAITS" }}This machine
-          has mounted a CephFS volume, and another machine does not respond, or the
-          metadata server reports waiting requests. CephFS lets a machine cache the
-          files that it uses, and others must wait until it gives them back.{{ end
-          }}'
-      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity!~"info|HEALTH_ERR"})
+          still run an earlier version.{{ else if eq $labels.code "HF-VERSIONS-MIXED"
+          }}Some machines, coordinators or agents run an older Holdfast, or have not
+          reported their version. The cluster version rises when all have the new
+          one.{{ else if eq $labels.code "HF-VOLUME-CACHED" }}This machine has mounted
+          a CephFS volume with ceph-fuse and --page-cache, and another machine has
+          mounted it too, or Holdfast could not check that.{{ else if eq $labels.code
+          "HF-VOLUME-OPEN" }}A mounted volume has an unsafe default of an older version:
+          every account can write to its root, or it is mounted without nosuid and
+          nodev.{{ else if eq $labels.code "HF-VOLUME-ORPHANS" }}The last search for
+          orphans found images, subvolumes, snapshots or volume records that no volume
+          needs, or whose creation or deletion was never finished.{{ else if eq $labels.code
+          "HF-VOLUME-OUTDATED" }}A volume was mounted by an earlier version. The process
+          that serves the mount still has that version''s unsafe settings.{{ else
+          if eq $labels.code "HF-VOLUME-WAITS" }}This machine has mounted a CephFS
+          volume, and another machine does not respond, or the metadata server reports
+          waiting requests. CephFS lets a machine cache the files that it uses, and
+          others must wait until it gives them back.{{ end }}'
+      expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-ARRAY-PARITY-LOG|HF-BACKUP-LOCAL|HF-BUCKET-DAMAGED|HF-CEPH-OTHER|HF-CLUSTER-DOWN|HF-COPIES-FEW|HF-DAEMON-CRASHED|HF-DAEMON-DOWN|HF-DATA-REPAIRED|HF-DATA-UNKNOWN|HF-DISK-WORN|HF-KEYS-NOT-EXPORTED|HF-KEYS-OLD|HF-KEYS-ROTATING|HF-KMS-UNREADABLE|HF-MEMORY-LOW|HF-MIRROR-MISSING|HF-NETWORK-UNENCRYPTED|HF-NO-REDUNDANCY|HF-NOTIFY-FAILING|HF-OPS-SLOW|HF-OSD-PENDING|HF-RESERVE-LOW|HF-SECRETS-NOT-SAVED|HF-SUPERVISOR-DOWN|HF-UP-INCOMPLETE|HF-UPGRADE-PENDING|HF-VERSIONS-MIXED|HF-VOLUME-CACHED|HF-VOLUME-OPEN|HF-VOLUME-ORPHANS|HF-VOLUME-OUTDATED|HF-VOLUME-WAITS",severity!~"info|HEALTH_ERR"})
         > 0
       for: 15m
       labels:

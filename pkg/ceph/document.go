@@ -12,9 +12,6 @@ type Document[T any] struct {
 	Value  T   `json:"value"`
 }
 
-// Encode returns the document's JSON.
-func (d Document[T]) Encode() ([]byte, error) { return json.Marshal(d) }
-
 // DecodeDocument returns fault.Precondition for damaged data, and fault.Unsupported for a format after the newest one that the caller
 // knows.
 func DecodeDocument[T any](name string, data []byte, newest int) (none T, _ error) {

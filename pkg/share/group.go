@@ -99,7 +99,7 @@ func (c *Config) Resolve(a SMBAccess) SMBAccess {
 	return a
 }
 
-// ForServers returns a copy without groups and paused shares, which the servers of earlier versions also accept.
+// ForServers returns a copy without groups and paused shares, which the servers need not know.
 func (c *Config) ForServers() Config {
 	plain := *c
 	plain.Groups, plain.Paused, plain.Shares = nil, nil, slices.Clone(c.Shares)

@@ -52,7 +52,7 @@ type Share struct {
 	NFS    *NFSAccess `json:"nfs,omitempty"`
 	// Prepare is the administrator's choice whether the server lets the SMB writers change all files, by changing their ACLs.
 	Prepare *bool `json:"prepare,omitempty"`
-	// Default applies while Prepare is nil, and opens no private file. An older version drops it, which only ends the preparation.
+	// Default applies while Prepare is nil, and opens no private file.
 	Default Default `json:"default,omitempty"`
 	// HasRawNames is set by the holder while a file's name is not UTF-8. Samba then replaces no characters; see smbfiles.Mappings.
 	HasRawNames bool `json:"has_raw_names,omitempty"`

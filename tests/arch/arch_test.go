@@ -35,9 +35,10 @@ var subjects = [][]string{
 // pure lists the packages that decide without files, network, clock or randomness.
 var pure = []string{
 	"csi/request/capability", "csi/request/parameter", "csi/request/topology", "csi/volumeid", "pkg/backup/mirror/content",
-	"pkg/backup/retention", "pkg/base/fault", "pkg/base/keylock", "pkg/base/plan", "pkg/base/plan/executor", "pkg/base/plural",
-	"pkg/base/shell", "pkg/base/storage", "pkg/base/wait", "pkg/ceph/changes", "pkg/ceph/config/cephconf", "pkg/ceph/filetree",
-	"pkg/cli/sizes", "pkg/control/coordinator/fsm", "pkg/control/rollout/decide", "pkg/disk/partition", "pkg/disk/raid/layout",
+	"pkg/backup/retention", "pkg/base/clusterversion", "pkg/base/fault", "pkg/base/keylock", "pkg/base/plan", "pkg/base/plan/executor",
+	"pkg/base/plural", "pkg/base/shell", "pkg/base/storage", "pkg/base/wait", "pkg/ceph/changes", "pkg/ceph/config/cephconf",
+	"pkg/ceph/filetree", "pkg/cli/sizes", "pkg/control/coordinator/fsm", "pkg/control/rollout/decide", "pkg/disk/partition",
+	"pkg/disk/raid/layout",
 	"pkg/disk/raid/stack", "pkg/disk/signature", "pkg/disk/vdisk/content", "pkg/health", "pkg/health/alerts", "pkg/health/codes",
 	"pkg/health/pgstate", "pkg/health/statusapi", "pkg/kube/rook/state", "pkg/placement", "pkg/placement/cephjson", "pkg/placement/crush",
 	"pkg/placement/osdmap", "pkg/share",

@@ -5,8 +5,8 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,43 +14,65 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
-// checkSources matches the files whose checks reach the status, the notifications or the metrics of each kind of cluster.
-var checkSources = map[codes.Kind]*regexp.Regexp{
-	codes.OneMachine: regexp.MustCompile(sharedChecks + machineChecks),
-	codes.Members:    regexp.MustCompile(sharedChecks + machineChecks + `|/supervisor/(\w+/)?member|/members/|/exposure|/pagecache\.go`),
-	codes.Kubernetes: regexp.MustCompile(sharedChecks + `|/operator/|/rook/swap/|/mirror/`),
-}
+// A file with health checks declares the kinds of clusters whose status, notifications or metrics they reach.
+const checksDirective = "//holdfast:checks "
 
-const (
-	sharedChecks  = `/agent/|/coordinator/|/survey/|/control/admin/|/notify/([^n]|n[^o])`
-	machineChecks = `|/supervisor/(installation/|rescuer/|services/|verdict/)?([^m/]|m[^e]|me[^m])[^/]*$|` +
-		`/machine/(backups|shares|supervisorapi)/|/mirror/|/notify/notifier|/machine/keyrotation/report`
-)
+var kindsByName = map[string]codes.Kind{"one-machine": codes.OneMachine, "members": codes.Members, "kubernetes": codes.Kubernetes}
 
 func TestEachKindOfClusterReportsEachHealthCodeOrStatesWhyNot(t *testing.T) {
+	raised := declaredChecks(t)
+	for _, code := range codes.All() {
+		for _, kind := range codes.Kinds() {
+			// Ceph's checks are mapped to codes by a table, and Prometheus raises MetricsSilent.
+			isRaised := raised[kind][code] || len(codes.Checks(code)) > 0 || code == codes.CephOther || code == codes.MetricsSilent
+			if reason := codes.WhyNotReported(code, kind); isRaised == (reason != "") {
+				t.Errorf("%s on %s: a file with %q raises it: %t; the reason in codes.WhyNotReported: %q",
+					code, kind, checksDirective, isRaised, reason)
+			}
+		}
+	}
+}
+
+// declaredChecks returns the codes that each kind of cluster raises.
+func declaredChecks(t *testing.T) map[codes.Kind]map[codes.Code]bool {
+	t.Helper()
 	values, raised := codeValues(t), map[codes.Kind]map[codes.Code]bool{codes.OneMachine: {}, codes.Members: {}, codes.Kubernetes: {}}
 	for _, p := range packages(t) {
+		if !slices.Contains(p.Imports, module+"pkg/health/codes") {
+			continue
+		}
 		for _, file := range p.GoFiles {
-			path := p.ImportPath + "/" + file
-			if !slices.Contains(p.Imports, module+"pkg/health/codes") {
-				continue
+			path := filepath.Join(p.Dir, file)
+			kinds := declaredKinds(t, path)
+			names := slices.DeleteFunc(raisedCodes(parse(t, path)), func(name string) bool { return values[name] == "" })
+			if len(kinds) > 0 && len(names) == 0 {
+				t.Errorf("%s declares checks, but raises no code", path)
 			}
-			for _, name := range raisedCodes(parse(t, filepath.Join(p.Dir, file))) {
-				for kind, sources := range checkSources {
-					raised[kind][values[name]] = raised[kind][values[name]] || sources.MatchString(path)
+			for _, kind := range kinds {
+				for _, name := range names {
+					raised[kind][values[name]] = true
 				}
 			}
 		}
 	}
-	for _, code := range codes.All() {
-		for _, kind := range codes.Kinds() {
-			isRaised := raised[kind][code] || len(codes.Checks(code)) > 0 ||
-				slices.Contains([]codes.Code{codes.CephOther, codes.MetricsSilent, codes.CSICaps}, code)
-			if reason := codes.WhyNotReported(code, kind); isRaised == (reason != "") {
-				t.Errorf("%s on %s: a check raises it: %t; the reason in codes.WhyNotReported: %q", code, kind, isRaised, reason)
-			}
-		}
+	return raised
+}
+
+func declaredKinds(t *testing.T, path string) (kinds []codes.Kind) {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
 	}
+	_, declared, _ := strings.Cut(string(text), "\n"+checksDirective)
+	declared, _, _ = strings.Cut(declared, "\n")
+	for name := range strings.FieldsSeq(declared) {
+		if kindsByName[name] == "" {
+			t.Fatalf("%s declares checks for the unknown kind %q", path, name)
+		}
+		kinds = append(kinds, kindsByName[name])
+	}
+	return kinds
 }
 
 func parse(t *testing.T, path string) *ast.File {

@@ -48,8 +48,6 @@ type Config struct {
 	Connect func(context.Context) (ceph.Cluster, error)
 	// Ready reports whether the cluster and the CSI services have started.
 	Ready func() bool
-	// RequireSupport returns an error unless all machines are known to protect standby copies.
-	RequireSupport func(context.Context) error
 	// Schedule returns a volume's rule for snapshots.
 	Schedule func(driver storage.Driver, volume string) retention.Rule
 	// Command returns a command line for advice.

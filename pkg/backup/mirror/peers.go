@@ -36,7 +36,7 @@ func (x *session) newPeer(ctx context.Context, request mirrorapi.PeerRequest, id
 		return p, fault.New(fault.Invalid, "%q is not a name for a peer: use letters, digits, '-', '_' and '.'", request.Name)
 	}
 	known, _, err := load[index](ctx, x.store, indexObject)
-	if err = cmp.Or(err, x.RequireSupport(ctx)); err != nil {
+	if err != nil {
 		return p, err
 	}
 	if old := known.peer(request.Name); old == nil {

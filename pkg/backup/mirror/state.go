@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/content"
 	"github.com/holdfast-storage/holdfast/pkg/backup/mirror/mirrorapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -303,7 +304,7 @@ func update[T any](ctx context.Context, st store, name string, change func(*T) e
 		}
 		var data []byte
 		if err = change(&value); err == nil {
-			data, err = ceph.Document[T]{Format: format, Value: value}.Encode()
+			data, err = document.Rewrite(old, ceph.Document[T]{Format: format, Value: value})
 		}
 		if err != nil && !errors.Is(err, errRemove) {
 			return value, err

@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // lastView is the state for Status, which must not wait for the cluster.
 type lastView struct {
 	mu      sync.Mutex

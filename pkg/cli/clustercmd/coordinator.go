@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/userfile"
@@ -75,6 +76,8 @@ type coordinatorsView struct {
 	Checks []checkView `json:"checks"`
 	// Spare counts how many more members may fail. It is negative if there is no quorum.
 	Spare int `json:"failures_to_survive"`
+	// ClusterVersion is the leader's view, if there is a leader.
+	ClusterVersion clusterversion.State `json:"cluster_version"`
 }
 
 func coordinatorStatusCommand() *cobra.Command {
@@ -127,11 +130,15 @@ func queryMembers(ctx context.Context, client *coordinatorapi.Client) (*coordina
 			continue
 		}
 		v := &coordinatorsView{Leader: first.GetLeader().GetName(), Balancer: first.GetBalancer()}
+		v.ClusterVersion = coordinatorapi.VersionIn(first)
 		up := 0
 		for _, m := range first.GetMembers() {
-			view := queryMember(ctx, client, m)
+			view, s := queryMember(ctx, client, m)
 			if view.Error == "" {
 				up++
+			}
+			if view.Role == "leader" {
+				v.ClusterVersion = coordinatorapi.VersionIn(s)
 			}
 			v.Members = append(v.Members, view)
 		}
@@ -148,6 +155,9 @@ func (v *coordinatorsView) collectProblems(first *coordinatorv1.Status) {
 	for _, c := range first.GetChecks() {
 		v.Checks = append(v.Checks, checkView{c.GetCode(), c.GetMessage()})
 	}
+	if len(v.ClusterVersion.Behind) > 0 {
+		v.Checks = append(v.Checks, checkView{string(codes.VersionsMixed), v.ClusterVersion.String()})
+	}
 	for _, m := range v.Members {
 		if m.Error != "" {
 			v.Checks = append(v.Checks, checkView{string(codes.CoordinatorDown), m.Name + " does not respond"})
@@ -155,12 +165,12 @@ func (v *coordinatorsView) collectProblems(first *coordinatorv1.Status) {
 	}
 }
 
-func queryMember(ctx context.Context, client *coordinatorapi.Client, m *coordinatorv1.Member) memberView {
+func queryMember(ctx context.Context, client *coordinatorapi.Client, m *coordinatorv1.Member) (memberView, *coordinatorv1.Status) {
 	v := memberView{Name: m.GetName(), Address: m.GetAddress(), Role: "down"}
 	s, err := statusOf(ctx, client, m.GetAddress())
 	if err != nil {
 		v.Error = err.Error()
-		return v
+		return v, nil
 	}
 	v.Role, v.Term, v.Index, v.Held = "follower", s.GetTerm(), s.GetCommitIndex(), s.GetPlansHeld()
 	if s.GetLeader().GetName() == m.GetName() {
@@ -172,7 +182,7 @@ func queryMember(ctx context.Context, client *coordinatorapi.Client, m *coordina
 		last := s.GetLastContact().AsTime()
 		v.LastContact = &last
 	}
-	return v
+	return v, s
 }
 
 func (v *coordinatorsView) table() *console.Table {

@@ -242,11 +242,6 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 	if err != nil {
 		return err
 	}
-	for _, planned := range osd.Prepared(created.Plan) {
-		if r.DB != "" && planned.DB == nil {
-			return fault.New(fault.Unsupported, "the running agent is too old for --db: restart it, and repeat the command")
-		}
-	}
 	text := func(out io.Writer) {
 		fmt.Fprint(out, plancmd.AddNodeToCommands(created.Plan.Text(), plancmd.RemoteNode(cmd)))
 	}

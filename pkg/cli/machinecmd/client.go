@@ -107,10 +107,7 @@ func exportClient(cmd *cobra.Command, dir, name, path, keyType string) error {
 		return err
 	}
 	w := cmd.ErrOrStderr()
-	switch has, _ := config.TypeOfKey(file.NodeKey.Reveal()); { // Parse has checked the key
-	case keyType != "" && has.String() != keyType:
-		return fault.New(fault.Unsupported, "the supervisor is older than this program, and ignores --key-type: run `holdfastd restart`")
-	case keyType == "" && has != config.AES:
+	if has, _ := config.TypeOfKey(file.NodeKey.Reveal()); keyType == "" && has != config.AES { // Parse has checked the key
 		fmt.Fprintf(w, "warning: the keys have the type %s, which Debian 12 and 13 cannot use. To replace them, unmount the "+
 			"client's volumes, and add --key-type aes\n", has)
 	}

@@ -93,9 +93,6 @@ func keptSecrets(holdfast string, plan machineapi.RotationPlan) (list []keptSecr
 		{"the passwords and second factors of the web page's accounts", "run `{} ui account password NAME --reset-totp` for each"},
 		{"join tokens that an older Holdfast has created", "they expire within seven days"},
 	}
-	if !plan.ReplacesMemberKeys {
-		all = append(all, [2]string{"the members' private TLS keys, if one of them runs an older Holdfast", "upgrade it, and rotate again"})
-	}
 	for _, s := range all {
 		list = append(list, keptSecret{s[0], strings.ReplaceAll(s[1], "{}", holdfast)})
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // claimHostPrefix starts the CRUSH host of a portable OSD. No node's name has an underscore, so every observer can recognise such a host
 // from the CRUSH map.
 const claimHostPrefix = "claim_"

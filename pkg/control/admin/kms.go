@@ -8,6 +8,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // KMSChecks reports the error of a kms.json, if there is one.
 func KMSChecks(file string, err error) []health.Check {
 	if err == nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // CountLostVolumes returns how many volumes and snapshots the CSI controllers have listed as having no data. It waits for OSDs.
 func CountLostVolumes(ctx context.Context, c ceph.Cluster) (n int, err error) {
 	notes := c.Notes(config.PoolRecords, config.NamespaceLost)

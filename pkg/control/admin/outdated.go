@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // OutdatedMountCheck reports mounts whose helper process has the unsafe settings of an earlier version. It is a note, because an upgrade
 // always leaves such mounts, and only their users can end them.
 func OutdatedMountCheck(mounts, action string) health.Check {

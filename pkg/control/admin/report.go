@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // Evidence holds everything that a service knows about a cluster's health.
 type Evidence struct {
 	// Snapshot is the last successful snapshot. Err is the error from the last attempt to take a snapshot.

@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // ReserveKey is set in the monitors' key-value store if the full ratios follow the cluster's size. Its value is a reserveRecord,
 // or ReserveOn, which takes the ratios over whatever they are.
 const (

@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 const (
 	// scrubRecheck is the pause between two reads of a PG's errors.
 	scrubRecheck = 10 * time.Minute

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
@@ -22,9 +23,12 @@ func loadJSON(ctx context.Context, c commands.Conn, key string, into any) error 
 	return nil
 }
 
-// storeJSON writes a value to the monitors' key-value store.
-func storeJSON(ctx context.Context, c commands.Conn, key string, value any) error {
-	data, err := json.Marshal(value)
+// storeJSON replaces a value in the monitors' key-value store.
+func storeJSON[T any](ctx context.Context, c commands.Conn, key string, value T) error {
+	data, err := commands.ConfigKeyGet(ctx, c, key)
+	if err == nil || errors.Is(err, fault.NotFound) {
+		data, err = document.Rewrite(data, value)
+	}
 	if err == nil {
 		err = commands.ConfigKeySet(ctx, c, key, string(data))
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // checks returns all problems of this node.
 func (a *Agent) checks(list []ledger.Entry) []health.Check {
 	all := []health.Check{}

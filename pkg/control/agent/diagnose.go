@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // Checks derives the problems from an observation. It is a pure function.
 func (s Sight) Checks() []health.Check {
 	var all []health.Check

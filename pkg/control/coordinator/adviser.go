@@ -148,7 +148,7 @@ func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessag
 		commands = append(commands, approval)
 	}
 	for _, b := range commands {
-		response, err := a.Log.Apply(ctx, fsm.NewCompatibleCommand(fsm.Adviser, "", time.Now(), b))
+		response, err := a.Log.Apply(ctx, fsm.NewCommand(fsm.Adviser, "", time.Now(), b))
 		if err := errors.Join(err, response.Err()); err != nil {
 			return err
 		}

@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // check describes a failing health check.
 type check struct {
 	Code    codes.Code

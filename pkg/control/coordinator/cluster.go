@@ -34,7 +34,7 @@ func (s *Server) GetStatus(ctx context.Context, _ *coordinatorv1.GetStatusReques
 	}
 	m := &coordinatorv1.Status{
 		Name: s.members.Name(), Term: s.members.Term(), CommitIndex: s.members.CommitIndex(),
-		CertificateExpires: timestamppb.New(s.certs.Expires()),
+		CertificateExpires: timestamppb.New(s.certs.Expires()), ClusterVersion: coordinatorapi.VersionMessage(s.versionState()),
 	}
 	checks := s.ownChecks()
 	if caller(ctx).Role != pki.Agent {
@@ -68,7 +68,7 @@ func (s *Server) GetStatus(ctx context.Context, _ *coordinatorv1.GetStatusReques
 	return m, nil
 }
 
-// AddMember adds a coordinator to the raft configuration. It refuses a coordinator that cannot read the state.
+// AddMember adds a coordinator to the raft configuration. It refuses a coordinator that is too old for the cluster.
 func (s *Server) AddMember(ctx context.Context, r *coordinatorv1.AddMemberRequest) (*coordinatorv1.Status, error) {
 	m := raftnode.Member{Name: r.GetMember().GetName(), Address: r.GetMember().GetAddress()}
 	return s.statusAfter(ctx, s.addMember(ctx, m))

@@ -10,7 +10,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
@@ -86,15 +85,14 @@ type Server struct {
 	now     func() time.Time
 	logger  *slog.Logger
 
-	// versionMu is locked from a check of the members' versions to the end of the change that depends on the check.
-	versionMu sync.Mutex
+	versions versionWatch
 }
 
 // New creates a server. The planner and pools arguments are nil if there is no Ceph cluster.
 func New(log Log, members Members, store *pki.Store, planner Planner, pools Pools, logger *slog.Logger) *Server {
 	return &Server{
 		log: log, members: members, certs: store, planner: planner, pools: pools, limits: limiter{callers: map[string]*bucket{}}, now: time.Now,
-		logger: logger,
+		logger: logger, versions: versionWatch{since: time.Now()},
 	}
 }
 
@@ -103,7 +101,7 @@ func (s *Server) commit(ctx context.Context, key string, b fsm.Body, v any) erro
 	if key != "" { // the same key from two different callers identifies two requests
 		key = caller(ctx).String() + " " + key
 	}
-	response, err := s.log.Apply(ctx, fsm.NewCompatibleCommand(caller(ctx).String(), key, s.now(), b))
+	response, err := s.log.Apply(ctx, fsm.NewCommand(caller(ctx).String(), key, s.now(), b))
 	if err != nil {
 		return err
 	}

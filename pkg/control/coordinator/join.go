@@ -145,7 +145,7 @@ func (s *Server) join(ctx context.Context, q coordinatorapi.JoinRequest) (a coor
 		return a, err
 	}
 	join := &fsm.Join{Hash: hash, Role: q.Role, Name: q.Name, Key: key}
-	response, err := s.log.Apply(ctx, fsm.NewCompatibleCommand(id.String(), "", s.now(), join))
+	response, err := s.log.Apply(ctx, fsm.NewCommand(id.String(), "", s.now(), join))
 	if err == nil {
 		err = response.Err()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
@@ -35,7 +36,7 @@ func (r *rosterServer) GetRoster(ctx context.Context, q *coordinatorv1.GetRoster
 	return &coordinatorv1.GetRosterResponse{Roster: m, Leads: leads}, nil
 }
 
-// SetRoster replaces the roster, provided that the other coordinators can read the command.
+// SetRoster replaces the roster.
 func (r *rosterServer) SetRoster(ctx context.Context, q *coordinatorv1.SetRosterRequest) (*coordinatorv1.SetRosterResponse, error) {
 	s := r.server
 	data, err := validateJSON(q.GetRoster().GetData(), "the roster")
@@ -48,30 +49,12 @@ func (r *rosterServer) SetRoster(ctx context.Context, q *coordinatorv1.SetRoster
 	for _, node := range q.GetGone() {
 		b.Gone = append(b.Gone, storage.NodeID(node))
 	}
-	version := fsm.NewCompatibleCommand("", "", s.now(), b).Version
-	if s.stateVersion() >= version {
-		return &coordinatorv1.SetRosterResponse{}, s.commit(ctx, q.GetKey(), b, nil)
-	}
-	s.versionMu.Lock()
-	defer s.versionMu.Unlock()
-	err = s.read(ctx, func(state *fsm.State) error {
-		if state.Roster == nil { // a refused command would also raise the log's version
-			return b.Check(state)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if err := s.checkMembersRead(ctx, version); err != nil {
-		return nil, err
-	}
 	return &coordinatorv1.SetRosterResponse{}, s.commit(ctx, q.GetKey(), b, nil)
 }
 
-// GetLogVersion returns the newest version that this member reads.
+// GetLogVersion returns the newest cluster version that this member supports.
 func (*rosterServer) GetLogVersion(context.Context, *coordinatorv1.GetLogVersionRequest) (*coordinatorv1.LogVersion, error) {
-	return &coordinatorv1.LogVersion{Newest: fsm.NewestVersion}, nil
+	return &coordinatorv1.LogVersion{Newest: uint32(clusterversion.Current)}, nil
 }
 
 // checkNotRevoked returns fault.Denied if this member's roster revokes the public key with the given hash.

@@ -38,8 +38,8 @@ type liveMember struct {
 	key    string
 }
 
-// startMember starts a coordinator with an empty directory. c1 bootstraps a cluster, and the others wait to be added. A member whose name
-// starts with "old" lacks the Rosters service.
+// startMember starts a coordinator with an empty directory. c1 bootstraps a cluster, and the others wait to be added. The member "ancient"
+// lacks the Rosters service, and "released" reports clusterversion.Oldest.
 func startMember(t *testing.T, ca pki.Pair, name string) liveMember {
 	t.Helper()
 	store := pkitest.Store(t, ca, pki.Identity{Role: pki.Coordinator, Name: name})
@@ -58,9 +58,12 @@ func startMember(t *testing.T, ca pki.Pair, name string) liveMember {
 		t.Fatal(err)
 	}
 	m.server = New(m.node, m.node, store, nil, nil, slog.New(slog.DiscardHandler))
-	if strings.HasPrefix(name, "old") {
-		m.api = grpc.NewServer(grpc.Creds(identityCredentials{}))
-	} else {
+	m.api = grpc.NewServer(grpc.Creds(identityCredentials{}))
+	switch name {
+	case "ancient":
+	case "released":
+		coordinatorv1.RegisterRostersServer(m.api, releasedRosters{})
+	default:
 		m.api = m.server.GRPC()
 	}
 	var serving sync.WaitGroup
@@ -93,40 +96,6 @@ func requireError(t *testing.T, err, class error, text string) {
 	if !errors.Is(err, class) || err != nil && !strings.Contains(err.Error(), text) {
 		t.Fatalf("got %v, want %v with %q", err, class, text)
 	}
-}
-
-func TestTheFirstRosterWaitsForOldAndSilentCoordinators(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	ca := pkitest.CA(t)
-	c1, c2, c3, old := startMember(t, ca, "c1"), startMember(t, ca, "c2"), startMember(t, ca, "c3"), startMember(t, ca, "old")
-	client := clientOf(t, pkitest.Store(t, ca, pki.Identity{Role: pki.Admin, Name: "a"}), c1)
-	first := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`)}
-	requireError(t, client.SetRoster(ctx, 7, first, ""), fault.Aborted, "revision 0")
-	requireError(t, errors.Join(addThrough(ctx, client, c2), addThrough(ctx, client, c3), addThrough(ctx, client, old)), nil, "")
-	c3.api.Stop()
-	err := client.SetRoster(ctx, 0, first, "")
-	requireError(t, err, fault.Precondition, "coordinator old at "+old.Address+" reads the log only up to version 4")
-	requireError(t, err, fault.Precondition, "coordinator c3 does not respond")
-	_, err = c1.node.Apply(ctx, fsm.NewCommand("a", "", time.Now(), &fsm.SetThrottle{}))
-	if version := c1.server.stateVersion(); err != nil || version != fsm.BaseVersion {
-		t.Fatalf("without a roster the state has version %d: %v", version, err)
-	}
-
-	newer := fsm.New()
-	newer.Version = fsm.NewestVersion
-	backup, err := newer.Encode()
-	requireError(t, err, nil, "")
-	requireError(t, c1.server.restore(ctx, backup), fault.Precondition, "coordinator old")
-
-	requireError(t, errors.Join(c1.node.Remove(ctx, "old"), c1.node.Remove(ctx, "c3"), client.SetRoster(ctx, 0, first, "")), nil, "")
-	requireError(t, addThrough(ctx, client, old), fault.Precondition, "upgrade")
-	requireError(t, wait.Until(ctx, 10*time.Millisecond, func() (bool, error) {
-		r, leads, err := client.LocalRoster(ctx, c2.Address)
-		return r.Revision == 1 && !leads, err
-	}), nil, "")
-	c2.api.Stop()
-	requireError(t, client.SetRoster(ctx, 1, coordinatorapi.Roster{Revision: 2, Data: []byte(`{}`)}, ""), nil, "")
 }
 
 func TestTheRosterIsSwappedAndRevokesKeys(t *testing.T) {

@@ -133,6 +133,11 @@ func (s *Server) authorize(ctx context.Context, method string) (context.Context,
 	if !slices.Contains(allowed, id.Role) {
 		return nil, fault.New(fault.Denied, "%s may not call %s", id, method)
 	}
+	if id.Role == pki.Agent {
+		if err := s.admitAgent(ctx, id.Name); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.limits.allow(id.String(), s.now()); err != nil {
 		return nil, err
 	}
@@ -203,7 +208,7 @@ func (s *Server) toStatusError(err error, trailer func(metadata.MD)) error {
 // unloggedMethods lists the calls that are not logged, because they change nothing or are too frequent.
 var unloggedMethods = []string{
 	"GetStatus", "GetPlan", "ListPlans", "WatchPlans", "GetThrottle", "ListPolicies", "ListPools", "ExplainPool", "ListHistory", "ListNodes",
-	"ReportNode", "ReportStep", "PutReport", "ListReports", "GetRoster", "GetLogVersion",
+	"ReportNode", "ReportStep", "PutReport", "ListReports", "GetRoster", "GetLogVersion", "RaiseVersion",
 }
 
 // audit logs a call and its caller.

@@ -307,7 +307,7 @@ func guardCommand(id plan.ID, pause *fsm.Pause, stuck, problem string) fsm.Body 
 func (w *Worker) apply(ctx context.Context, b fsm.Body) (fsm.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	a, err := w.Log.Apply(ctx, fsm.NewCompatibleCommand(fsm.Coordinator, "", time.Now(), b))
+	a, err := w.Log.Apply(ctx, fsm.NewCommand(fsm.Coordinator, "", time.Now(), b))
 	if err != nil {
 		return a, err
 	}

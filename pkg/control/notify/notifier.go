@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members
+
 // Store holds a cluster's targets, and the state of their deliveries. It must be safe for concurrent use.
 type Store interface {
 	// Targets returns all targets. A single unusable target is returned with its Err field set.

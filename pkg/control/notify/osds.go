@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // daemonOf returns the daemon that one of the supervisor's checks is about, or "". The messages of these checks start with its name.
 func daemonOf(c health.Check) string {
 	if !slices.Contains([]codes.Code{codes.OSDDiskDead, codes.DaemonDown, codes.DaemonCrashloop}, codes.Code(c.Code)) {

@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 const (
 	maxQueued  = 40
 	firstRetry = 10 * time.Second

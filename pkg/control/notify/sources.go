@@ -16,6 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 const (
 	nodePrefix    = "node "
 	memberTimeout = 3 * time.Second

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members kubernetes
+
 // Source is the current report of one part of a cluster. An observation omits the sources that cannot be read.
 type Source struct {
 	Name   string

@@ -25,6 +25,7 @@ const (
 	MachineDown     Code = "HF-MACHINE-DOWN"
 	MachineRefused  Code = "HF-MACHINE-REFUSED"
 	UpgradePending  Code = "HF-UPGRADE-PENDING"
+	VersionsMixed   Code = "HF-VERSIONS-MIXED"
 	DaemonCrashloop Code = "HF-DAEMON-CRASHLOOP"
 	DaemonCrashed   Code = "HF-DAEMON-CRASHED"
 	CSIDown         Code = "HF-CSI-DOWN"

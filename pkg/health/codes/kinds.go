@@ -25,7 +25,7 @@ func WhyNotReported(c Code, kind Kind) string {
 	return map[Kind]map[Code]string{
 		OneMachine: {
 			MachineDown: alone, OSDDiverged: alone, VolumeCached: alone, VolumeWaits: alone,
-			MachineRefused: alone, OSDPending: noSpec,
+			MachineRefused: alone, VersionsMixed: alone, OSDPending: noSpec,
 		},
 		Members: {OSDPending: noSpec},
 		Kubernetes: { //nolint:gosec // sentences, not credentials

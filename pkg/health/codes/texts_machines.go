@@ -84,6 +84,15 @@ func machineTexts() map[Code]Text {
 			Fix: "Install the same version of Ceph on all machines, then run `holdfast upgrade` on one of them. " +
 				"Before the first `holdfast invite`, run `holdfast down` and `holdfast up` instead.",
 		},
+		VersionsMixed: {
+			Meaning: "Some machines, coordinators or agents run an older Holdfast, or have not reported their version. The cluster " +
+				"version rises when all have the new one.",
+			Impact: "None: the upgraded members keep using the old formats. If the message calls a member too old, it may drop settings " +
+				"that it does not know.",
+			Diagnose: "The message names the members. `holdfast coordinator status` names the coordinators and agents.",
+			Fix: "Start these members, and upgrade Holdfast on them. Remove a lost machine with `holdfast nodes remove NAME`. On " +
+				"Kubernetes, wait for the pods to restart, or set a newer `spec.cephVersion.image`.",
+		},
 		MemoryLow: {
 			Meaning: "The machine's memory, or the limit of `holdfast up --memory`, does not give each of its OSDs 896 MiB. The OSDs " +
 				"therefore start with small fixed caches, so that the machine does not run out of memory. They keep them until they restart.",

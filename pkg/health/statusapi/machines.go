@@ -24,6 +24,8 @@ type Machines struct {
 	Invitations []OpenInvitation `json:"invitations,omitempty"`
 	// Encrypted is the setting of `holdfast network encrypt`. A check reports the daemons that do not follow it yet.
 	Encrypted bool `json:"encrypted,omitempty"`
+	// ClusterVersion rises when all members have been upgraded. A check names those that hold it back.
+	ClusterVersion int `json:"cluster_version,omitempty"`
 }
 
 // OpenInvitation describes a token without revealing it.

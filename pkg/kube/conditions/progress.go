@@ -34,8 +34,6 @@ func Set(conditions *[]metav1.Condition, stored []metav1.Condition, unapplied fu
 	case applied, ready.Status != metav1.ConditionTrue:
 	case unapplied == nil:
 		applied = true
-	case isFromEarlierOperator(stored, generation): // the daemons restart because of the upgrade, not the spec
-		applied = true
 	default:
 		next.Reason, next.Message = v1alpha1.ReasonApplying, unapplied()
 		applied = next.Message == ""
@@ -70,13 +68,6 @@ func isFailedRun(reason string) bool {
 func wasApplied(conditions []metav1.Condition, generation int64) bool {
 	c := meta.FindStatusCondition(conditions, v1alpha1.Reconciling)
 	return c != nil && c.Status == metav1.ConditionFalse && c.ObservedGeneration == generation
-}
-
-// isFromEarlierOperator reports whether this generation's status was written by an older operator, which set neither condition.
-func isFromEarlierOperator(conditions []metav1.Condition, generation int64) bool {
-	return IsCurrent(conditions, generation) && !slices.ContainsFunc(conditions, func(c metav1.Condition) bool {
-		return c.Type == v1alpha1.Reconciling || c.Type == v1alpha1.Stalled
-	})
 }
 
 // IsCurrent reports whether the Ready condition describes this generation.

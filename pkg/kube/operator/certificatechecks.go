@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 )
 
+//holdfast:checks kubernetes
+
 // certificateChecks returns a check for each certificate in a user's Secret that is overdue for renewal.
 func (c *clusterReconciler) certificateChecks(ctx context.Context, cluster *v1alpha1.CephCluster) ([]health.Check, error) {
 	var stores v1alpha1.CephObjectStoreList

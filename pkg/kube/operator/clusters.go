@@ -39,6 +39,9 @@ func (c *clusterReconciler) Reconcile(ctx context.Context, request ctrl.Request)
 		}
 		return c.releaseRetained(ctx, request.NamespacedName)
 	}
+	if err := c.migrator.migrate(ctx, &cluster); err != nil {
+		return ctrl.Result{}, err
+	}
 	status, err := c.reconcileCluster(ctx, &cluster)
 	if apierrors.IsConflict(err) {
 		return ctrl.Result{}, err
@@ -73,7 +76,7 @@ func (c *clusterReconciler) completeStatus(ctx context.Context, cluster *v1alpha
 	if upkeep := c.observer.UpkeepOf(name); upkeep != nil {
 		own = append(own, upkeep.Checks()...)
 	}
-	own = append(own, c.reserveChecks(name)...)
+	own = slices.Concat(own, c.reserveChecks(name), versionChecks(c.version.Load()))
 	c.ownChecks.Store(name.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.
@@ -117,9 +120,11 @@ func (c *clusterReconciler) identifyWithImage(
 ) (id identity.Identity, image imageChoice, err error) {
 	version, fsid := c.Ceph, cmp.Or(known.FSID, cluster.Status.FSID)
 	if fsid == "" {
-		if version, err = c.cephVersion(ctx, c.objects(cluster, "")); err != nil {
+		found, err := c.probeImage(ctx, c.objects(cluster, ""))
+		if err != nil {
 			return id, image, err
 		}
+		version = found.ceph
 	}
 	if id, err = identity.Ensure(ctx, c.Client, client.ObjectKeyFromObject(cluster), version, fsid); err != nil {
 		return id, image, conditions.WithReason(v1alpha1.ReasonIdentityUnavailable, err)

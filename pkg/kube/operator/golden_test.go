@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
@@ -124,7 +125,7 @@ func TestReconcilesWriteTheRecordedObjects(t *testing.T) {
 	r.createCluster(fsid, seen)
 	r.compare("new")
 
-	c.versions.Store("newer", config.Version{Major: 20, Minor: 2, Patch: 4})
+	c.versions.Store("newer", imageVersions{config.Version{Major: 20, Minor: 2, Patch: 4}, clusterversion.Current})
 	editSpec(t, c, func(s *v1alpha1.CephClusterSpec) { s.CephVersion.Image = "newer" })
 	r.observe("a new image", seen)
 	for i := range 3 {

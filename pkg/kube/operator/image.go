@@ -8,6 +8,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
@@ -78,7 +79,7 @@ func (c *clusterReconciler) considerImage(
 	ctx context.Context, cluster *v1alpha1.CephCluster, id identity.Identity, oldest int, choice *imageChoice,
 ) error {
 	objects, explicit := c.objects(cluster, id.FSID), cluster.Spec.CephVersion.Image != ""
-	version, err := c.cephVersion(ctx, objects)
+	found, err := c.probeImage(ctx, objects)
 	if errors.Is(err, fault.Precondition) {
 		choice.holdReason = err.Error()
 		return nil
@@ -86,7 +87,11 @@ func (c *clusterReconciler) considerImage(
 	if err != nil {
 		return err
 	}
+	version := found.ceph
 	reason := cmp.Or(version.WhyNotAfter(oldest, choice.Newest), id.WhyUnreadable(version, choice.keyType))
+	if needed := clusterversion.Stored(cluster.Status.ClusterVersion); found.cluster < needed {
+		reason = fmt.Sprintf("the image has a Holdfast for cluster version %d, and the cluster has version %d", found.cluster, needed)
+	}
 	switch {
 	case reason != "" && explicit:
 		choice.refusalErr = fault.New(fault.Precondition, "spec.cephVersion.image: %s. The daemons continue to use the image %s",

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
@@ -139,7 +140,7 @@ func TestMonitorsGetANewReleaseFirstAndThenThereIsNoWayBack(t *testing.T) {
 	}
 	objects, _ := choose(t, c, cluster)
 	others(objects)
-	c.versions.Store("20.2.4", config.Version{Major: 20, Minor: 2, Patch: 4})
+	c.versions.Store("20.2.4", imageVersions{config.Version{Major: 20, Minor: 2, Patch: 4}, clusterversion.Current})
 	for _, image := range []string{"20.2.4", "18.2.7", "20.2.4"} { // the user may change their mind while no daemon has the image
 		cluster.Spec.CephVersion.Image = image
 		objects, _ = choose(t, c, cluster)
@@ -207,7 +208,7 @@ func TestTheProbeRequiresHoldfastd(t *testing.T) {
 func TestAnImageThatNeverRanCanBeReverted(t *testing.T) {
 	c, cluster := runningCluster(t, "18.2.7")
 	c.observer.Assume(name, withVersions(operatortest.Observed("b", "c"), "18.2.7"))
-	c.versions.Store("20.2.4", config.Version{Major: 20, Minor: 2, Patch: 4})
+	c.versions.Store("20.2.4", imageVersions{config.Version{Major: 20, Minor: 2, Patch: 4}, clusterversion.Current})
 	for _, image := range []string{"20.2.4", "20.2.4", "18.2.7"} {
 		cluster.Spec.CephVersion.Image = image
 		objects, message := choose(t, c, cluster)
@@ -235,7 +236,7 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 		{20, "18.2.7", upgrade, ""},
 	} {
 		c, cluster := runningCluster(t, rebuilt)
-		c.versions.Store(upgrade, config.Version{Major: 20, Minor: 2, Patch: 4})
+		c.versions.Store(upgrade, imageVersions{config.Version{Major: 20, Minor: 2, Patch: 4}, clusterversion.Current})
 		objects, _ := choose(t, c, cluster)
 		noError(t, c.workloads.ApplyObject(t.Context(), objects.Agent("n1", pods.Selection{}, nil)))
 		c.observer.Assume(name, withVersions(operatortest.Observed("a"), test.runs))
@@ -251,6 +252,24 @@ func TestAnotherReleaseUnderTheSameNameRestartsNothing(t *testing.T) {
 			if (pod.Hostname == "changed") != (test.says == "") || (message == "") != (test.says == "") || !strings.Contains(message, test.says) {
 				t.Errorf("%+v: %s has %q: %q", test, object.GetName(), pod.Hostname, message)
 			}
+		}
+	}
+}
+
+func TestImageWithAnOlderHoldfastIsRefusedOnceTheVersionHasRisen(t *testing.T) {
+	const ceph = "ceph version 20.2.4 (0123) tentacle (stable)\n"
+	for _, k := range []struct {
+		report    string
+		cluster   clusterversion.Version
+		isRefused bool
+	}{{ceph, 0, false}, {ceph, 5, false}, {ceph, 6, true}, {ceph + "cluster version 6\n", 6, false}} {
+		c, cluster := runningCluster(t, "20.2.4")
+		versions, err := parseImageVersions(k.report)
+		noError(t, err)
+		c.versions.Store("other", versions)
+		cluster.Spec.CephVersion.Image, cluster.Status.ClusterVersion = "other", int(k.cluster)
+		if objects, message := choose(t, c, cluster); (objects.Image != "other") != k.isRefused || (message != "") != k.isRefused {
+			t.Errorf("%+v: the image is %s: %s", k, objects.Image, message)
 		}
 	}
 }

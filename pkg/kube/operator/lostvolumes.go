@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 )
 
+//holdfast:checks kubernetes
+
 func lostVolumesJob(cluster string) string { return "lost volumes of " + cluster }
 
 // lostVolumeWarnings reports that the last attempt to read the losses has failed.

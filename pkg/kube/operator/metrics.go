@@ -24,6 +24,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 )
 
+//holdfast:checks kubernetes
+
 // metricsAddress is the address that deploy/monitoring/podmonitor-operator.yaml scrapes.
 const metricsAddress = ":9286"
 

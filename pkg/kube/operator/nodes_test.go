@@ -9,8 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -154,33 +152,14 @@ func TestAnOSDReturnsToItsNodeAfterATaintButNotDuringADrain(t *testing.T) {
 	}
 }
 
-func TestRunningDaemonsGetDefaultRequestsOnlyWhileTheyFit(t *testing.T) {
-	amounts := func(cpu, memory string) corev1.ResourceList {
-		return corev1.ResourceList{corev1.ResourceCPU: resource.MustParse(cpu), corev1.ResourceMemory: resource.MustParse(memory)}
-	}
-	user := func(name string, phase corev1.PodPhase) *corev1.Pod {
-		container := corev1.Container{Resources: corev1.ResourceRequirements{Requests: amounts("1", "3300Mi")}}
-		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Status: corev1.PodStatus{Phase: phase},
-			Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{container}},
+func TestOnlyNewDaemonsGetDefaultRequests(t *testing.T) {
+	c := bed(t, operatortest.Node("n1"))
+	store(t, c, pods.Cluster{Namespace: name.Namespace, Name: name.Name}.OSD(0, "n1"), 1)
+	store(t, c, fitted(t, c, 1), 1)
+	for id, want := range []bool{false, true, true} { // osd.2 is new
+		if got := fitted(t, c, id).Spec.Template.Spec.Containers[0].Resources.Requests != nil; got != want {
+			t.Errorf("osd.%d has requests: %t", id, got)
 		}
-	}
-	n := operatortest.Node("n1")
-	n.Status.Allocatable = amounts("2", "4Gi")
-	c := bed(t, n, user("database", corev1.PodRunning), user("job", corev1.PodSucceeded))
-	for id := range 2 {
-		store(t, c, pods.Cluster{Namespace: name.Namespace, Name: name.Name}.OSD(id, "n1"), 1)
-	}
-	for range 2 { // a second reconcile must not count the first OSD twice
-		for id, want := range []bool{true, false, true} { // osd.2 is new
-			if got := fitted(t, c, id).Spec.Template.Spec.Containers[0].Resources.Requests != nil; got != want {
-				t.Errorf("osd.%d has requests: %t", id, got)
-			}
-		}
-	}
-	if warning := c.workloads.Requests.Warning(); !strings.Contains(warning,
-		"ceph-osd-1, because node n1 has too little allocatable memory left") {
-		t.Errorf("the status says %q", warning)
 	}
 }
 

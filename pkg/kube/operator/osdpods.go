@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 )
 
+//holdfast:checks kubernetes
+
 // findUnreadyOSDs names the OSDs that Ceph lists as up although their pods are not ready. If all OSDs have stopped together, none has
 // reported the others, and the monitors keep the old OSD map for 15 minutes.
 func findUnreadyOSDs(

@@ -93,6 +93,7 @@ func (p *clusterPass) steps() []clusterStep {
 			return nil
 		}, stopsPass},
 		{"guard against deletion", func(ctx context.Context) error { return c.guardCluster(ctx, p.cluster, p.id.FSID) }, 4},
+		{"follow the cluster version", p.followVersion, stopsPass},
 		{"place new OSDs", p.placeOSDs, stopsPass},
 		{"collect plans and warnings", p.collectWarnings, stopsPass},
 		{"follow the device sets", p.followDeviceSets, 3},

@@ -183,12 +183,16 @@ func testWrongCluster(t *testing.T, c *clusterReconciler, step showStep) {
 }
 
 func TestAnObjectOfAnEarlierOperatorIsCurrentAtOnce(t *testing.T) {
-	var stored []metav1.Condition
-	conditions.SetReady(&stored, 4, conditions.Readiness{})
+	c := bed(t)
+	cluster := operatortest.Cluster(t, c)
+	conditions.SetReady(&cluster.Status.Conditions, cluster.Generation, conditions.Readiness{})
+	noError(t, c.Status().Update(t.Context(), cluster))
+	noError(t, c.migrator.migrate(t.Context(), cluster))
+	stored := operatortest.Cluster(t, c).Status.Conditions
 	list := append([]metav1.Condition{}, stored...)
-	got := conditions.Set(&list, stored, func() string { return "a restart" })
-	if got != 4 || !meta.IsStatusConditionFalse(list, v1alpha1.Reconciling) {
-		t.Errorf("generation %d: %+v", got, list)
+	conditions.Set(&list, stored, func() string { return "a restart" })
+	if !meta.IsStatusConditionFalse(list, v1alpha1.Reconciling) {
+		t.Errorf("got %+v", list)
 	}
 }
 

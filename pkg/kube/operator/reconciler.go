@@ -3,11 +3,13 @@ package operator
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/disruption"
@@ -45,12 +47,13 @@ type clusterReconciler struct {
 	rook         *swap.Controller
 	notifiers    *notifications.Controller
 	ui           *webpage.Controller
+	migrator     *migrator
 }
 
 // imageState has what the operator knows about images.
 type imageState struct {
 	pullSecrets []corev1.LocalObjectReference // copied from the operator's pod to every pod that it creates
-	versions    sync.Map                      // Ceph versions, by image
+	versions    sync.Map                      // imageVersions, by image
 	// imageByFlag is true if Image was set by a flag, and so might differ from the operator's own image. In that case, the Ceph field might
 	// not match the Ceph version in Image.
 	imageByFlag bool
@@ -64,8 +67,9 @@ type clusterState struct {
 	deviceSets     deviceSetState
 	moduleWarnings observe.Warnings
 	configWarnings observe.Warnings
-	ownChecks      sync.Map // see lastOwnChecks
-	lostVolumes    sync.Map // the last count, by cluster
+	ownChecks      sync.Map                             // see lastOwnChecks
+	lostVolumes    sync.Map                             // the last count, by cluster
+	version        atomic.Pointer[clusterversion.State] // the coordinators' last response
 }
 
 // newClusterReconciler returns a reconciler whose background work ends with the context, or with stop.
@@ -78,6 +82,7 @@ func newClusterReconciler(lifetime context.Context, config Config, api client.Cl
 	c.problems = &workloads.PodProblems{Reader: api, Namespace: c.Namespace, Log: c.Log}
 	c.certificates = &identity.Issuer{Workloads: c.workloads}
 	c.keys.Workloads = c.workloads
+	c.migrator = &migrator{Client: api, objects: c.objects}
 	c.notifiers = &notifications.Controller{Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Checks: c.statusChecks}
 	c.ui = &webpage.Controller{
 		Client: api, API: c.API, Namespace: c.Namespace, Pod: c.Pod, Image: c.Image, Dialer: c.Dialer, Log: c.Log, Observer: c.observer,
@@ -87,7 +92,7 @@ func newClusterReconciler(lifetime context.Context, config Config, api client.Cl
 		Workloads: c.workloads}
 	c.recovery = &rescue.Controller{
 		Client: api, Log: c.Log, Observer: c.observer, Jobs: &c.jobs, Workloads: c.workloads,
-		CephVersion: c.cephVersion, DevicesOf: c.devicesOf,
+		CephVersion: cephVersionBy(c.probeImage), DevicesOf: c.devicesOf,
 	}
 	c.resources = &resources.Controller{
 		Client: api, Namespace: c.Namespace, Dialer: c.Dialer, Runner: c.Runner, Log: c.Log, Observer: c.observer, Jobs: &c.jobs,

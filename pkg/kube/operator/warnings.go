@@ -31,9 +31,6 @@ func (c *clusterReconciler) warnings(
 	if upkeep := c.observer.UpkeepOf(client.ObjectKeyFromObject(cluster)); upkeep != nil && seen.UpOSDs() > 0 && upkeep.WhyUnfinished() != "" {
 		list = append(list, "spec.cephVersion.image: the upgrade is not finalized, because "+upkeep.WhyUnfinished())
 	}
-	if text := c.workloads.Requests.Warning(); text != "" {
-		list = append(list, text)
-	}
 	var nodes corev1.NodeList
 	err := c.List(ctx, &nodes)
 	return conditions.WithCheckFailure(append(list, memoryWarnings(cluster.Spec, nodes.Items, seen)...), "the nodes' memory", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"net/url"
@@ -51,23 +50,18 @@ func checkRequest(r backupapi.AddRequest) error {
 	return nil
 }
 
-func (x repositories) checkNewTarget(ctx context.Context, r backupapi.AddRequest) error {
+func (x repositories) checkNewTarget(r backupapi.AddRequest) error {
 	if err := checkRequest(r); err != nil {
 		return err
 	}
 	if filepath.IsAbs(r.Location) && pathid.Within(r.Location, x.DataDir) {
 		return fault.New(fault.Invalid, "%s is in the cluster's data directory, and would be lost with it: choose another disk", r.Location)
 	}
-	if r.Untrusted && !filepath.IsAbs(r.Location) && x.RequireFormat != nil { // the released versions with format 1 ignore Untrusted
-		if err := x.RequireFormat(ctx, optionsFormat); err != nil {
-			return fmt.Errorf("all machines must support targets of the web page: %w", err)
-		}
-	}
 	return nil
 }
 
 func (x repositories) addTarget(ctx context.Context, r backupapi.AddRequest) (added backupapi.Added, err error) {
-	if err := x.checkNewTarget(ctx, r); err != nil {
+	if err := x.checkNewTarget(r); err != nil {
 		return added, err
 	}
 	release, err := x.usb.Hold(ctx, r.Location)

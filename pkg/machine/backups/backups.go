@@ -44,8 +44,6 @@ type Config struct {
 	Ready func() bool
 	// IsOwnS3 reports whether a host and port are those of this cluster's S3 gateway.
 	IsOwnS3 func(ctx context.Context, host, port string) bool
-	// RequireFormat returns an error unless all machines are known to read this format of the state. It may be nil.
-	RequireFormat func(ctx context.Context, format int) error
 	// DescribeShare returns the settings of a volume's SMB or NFS share, or nil. The function may be nil.
 	DescribeShare func(ctx context.Context, volumeID string) (*share.Description, error)
 	// Gateway is called only after the start.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -18,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
+
+//holdfast:checks one-machine members
 
 // Gateway has the methods of gateway.Gateway that the backups of buckets need. Only a machine with a gateway works on them.
 type Gateway interface {
@@ -53,17 +54,6 @@ func (m *machine) findBucket(ctx context.Context, name string) (found protectabl
 // hasCounted reports whether the gateway had a bucket when it last responded.
 func (m *machine) hasCounted(name string) bool {
 	return slices.ContainsFunc(m.Gateway().Buckets(), func(b s3.Bucket) bool { return b.Name == name })
-}
-
-// requireBucketFormat is called before a bucket gets its first state.
-func (m *machine) requireBucketFormat(ctx context.Context) error {
-	if m.RequireFormat == nil {
-		return nil
-	}
-	if err := m.RequireFormat(ctx, NewestFormat); err != nil {
-		return fmt.Errorf("all machines must know the backups of buckets: %w", err)
-	}
-	return nil
 }
 
 func (m *machine) checkBucketRules(request backupapi.ProtectRequest, snapshots retention.Rule, t target) error {

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/snapdiff"
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/changes"
@@ -25,7 +24,7 @@ import (
 // The snapshot of a volume's last good backup on a target is kept, so that the next backup can ask Ceph what has changed. It may be deleted
 // at any time, also during that backup, which then reads all files.
 
-// keptSnapshot is such a snapshot. Older versions drop this record, and sweepSnapshots then deletes the snapshot.
+// keptSnapshot is such a snapshot. sweepSnapshots deletes a snapshot that lacks this record.
 type keptSnapshot struct {
 	Name   string `json:"name,omitempty"`
 	ID     string `json:"id,omitempty"`
@@ -44,15 +43,6 @@ func (t target) snapshotName(r *volumeapi.Record) string {
 		return t.scratchName()
 	}
 	return t.keptPrefix() + strings.ToLower(rand.Text()[:8])
-}
-
-// whyNoIndex returns "" unless a machine is known to be too old for backups with an index. The versions that do not read optionsFormat
-// restore all of a backup's paths, and fail because of the index.
-func (x temporaries) whyNoIndex(ctx context.Context) string {
-	if x.RequireFormat != nil && errors.Is(x.RequireFormat(ctx, optionsFormat), fault.Precondition) {
-		return "no snapshot is kept while a machine runs an older Holdfast"
-	}
-	return ""
 }
 
 // changesSince compares the kept snapshot with a new one.

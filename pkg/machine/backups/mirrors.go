@@ -97,7 +97,7 @@ func (x scheduler) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Sc
 	}
 	next := *v
 	next.Options = options
-	if err := cmp.Or(checkRules(snapshots, backups), options.Check(backups), x.requireFormatOf(ctx, next)); err != nil {
+	if err := cmp.Or(checkRules(snapshots, backups), options.Check(backups)); err != nil {
 		e.Conflicts = []string{fmt.Sprintf("its schedules are left out: %v; `%s` sets them", err, x.Command("volume", "protect", v.Name))}
 		e.IsIncomplete = true
 		return e

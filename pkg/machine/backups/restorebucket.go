@@ -192,7 +192,7 @@ func (r *bucketRestore) fill(ctx context.Context, selection *bucket.Selection) e
 // create restores a new bucket, or continues with an incomplete one.
 func (r *bucketRestore) create(ctx context.Context) error {
 	from, name := r.result.From, r.bucket.Name
-	err := cmp.Or(r.checkChoice(from, r.others, r.request.Selector), r.requireBucketFormat(ctx), r.loadSettings(ctx))
+	err := cmp.Or(r.checkChoice(from, r.others, r.request.Selector), r.loadSettings(ctx))
 	if err != nil {
 		return err
 	}

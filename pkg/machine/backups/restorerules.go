@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,7 +42,7 @@ func (x restorer) planRules(ctx context.Context, name string, others []backupapi
 	targetName, problem := ruleTarget(result.From, others, all.targets)
 	v.Options = old.Options
 	if problem == "" || old.Backups.IsZero() {
-		problem = errorText(cmp.Or(old.Options.Check(old.Backups), x.requireFormatOf(ctx, v)))
+		problem = errorText(old.Options.Check(old.Backups))
 	}
 	backups := old.Backups
 	if problem != "" {

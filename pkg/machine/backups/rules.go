@@ -3,7 +3,6 @@ package backups
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -163,9 +162,6 @@ func (x scheduler) applyRequest(ctx context.Context, v *volumeState, request bac
 	if err == nil && v.isBucket() {
 		err = x.checkBucketRules(request, snapshots, t)
 	}
-	if err == nil && snapshots.QuarterHourly > 0 && v.Snapshots.QuarterHourly == 0 && x.RequireFormat != nil {
-		err = x.RequireFormat(ctx, StandbyFormat)
-	}
 	if err == nil {
 		v.setRules(snapshots, backups, t.Name, x.Now())
 	}
@@ -203,10 +199,7 @@ func (x scheduler) applyOptions(
 				"set the commands there", v.Commands.Machine, t.Machine, t.Name)
 		}
 	}
-	if request.HasOptions() {
-		err = x.requireFormatOf(ctx, *v)
-	}
-	return commands, err
+	return commands, nil
 }
 
 // refuseMountPaths refuses an excluded path that starts at this machine's root, because it would exclude nothing.
@@ -225,14 +218,4 @@ func (x scheduler) refuseMountPaths(ctx context.Context, r *volumeapi.Record, pa
 		}
 	}
 	return err
-}
-
-func (x *access) requireFormatOf(ctx context.Context, v volumeState) error {
-	if !v.hasOptions() || x.RequireFormat == nil {
-		return nil
-	}
-	if err := x.RequireFormat(ctx, optionsFormat); err != nil {
-		return fmt.Errorf("all machines must be able to follow a time of day, excluded paths, a bandwidth limit and commands: %w", err)
-	}
-	return nil
 }

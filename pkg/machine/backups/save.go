@@ -146,11 +146,10 @@ func (r round) store(ctx context.Context, batch *backup.Batch, one *turn, worker
 		defer stop()
 		request.Progress = advance
 		if !volume.Block && !taken.blank {
-			taken.kept, taken.previous = keptSnapshot{Released: x.temporaries.whyNoIndex(ctx)}, v.History[t.Name].Kept
+			taken.previous = v.History[t.Name].Kept
 			if isStandby(volume) { // its snapshots belong to the mirror
-				taken.kept.Released = "the volume is a standby copy"
-			}
-			if taken.kept.Released == "" {
+				taken.kept = keptSnapshot{Released: "the volume is a standby copy"}
+			} else {
 				taken.kept, request.Snapshot = keptSnapshot{Name: name, ID: snapshot.ID, Volume: volume.ID}, snapshot.ID
 				request.Changes = x.temporaries.changesSince(taken.previous, volume, name, request.Progress)
 			}

@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
+//holdfast:checks one-machine members
+
 // refresh reads the state, and keeps it for Status.
 func (s *Service) refresh(ctx context.Context) (v view, err error) {
 	st, err := s.openStore(ctx)

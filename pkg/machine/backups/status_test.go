@@ -121,7 +121,7 @@ func TestNewVolumeInheritsNothing(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	seed, _ := encode(daily(history{Last: noon}).volumes[0])
+	seed, _ := encode(daily(history{Last: noon}).volumes[0], nil)
 	f.Add(seed)
 	f.Add([]byte(`{"format":2}`))
 	f.Fuzz(func(_ *testing.T, data []byte) {

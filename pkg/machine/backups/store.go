@@ -12,25 +12,19 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/record"
 	"github.com/holdfast-storage/holdfast/pkg/backup"
 	"github.com/holdfast-storage/holdfast/pkg/backup/retention"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 )
 
-// The state is kept beside the volume records, not in them, because older CSI controllers drop the fields that they do not know.
+// The state is kept beside the volume records, not in them, because the CSI controllers own those.
 const (
 	namespace = "protect"
 	// indexObject lists the volumes that have a state. Listing a namespace would cost as much as listing all volumes.
 	indexObject = "index"
-	// format is the version of the objects and of the stored targets.
-	format = 1
-	// optionsFormat is the version of the state of a volume that has options or commands. Older programs refuse it. They would otherwise back
-	// the volume up without these, and then drop them.
-	optionsFormat = 2
-	// StandbyFormat is that of a volume with quarter-hourly snapshots. The programs that read it also know standby copies.
-	StandbyFormat = 3
-	// NewestFormat is that of a bucket. Older programs would take it for a deleted volume, and remove its rules.
-	NewestFormat = 4
+	// format is the version of the objects and of the stored targets. The earlier formats only lack fields.
+	format = 4
 
 	leaseTTL     = 30 * time.Second
 	storeTimeout = 45 * time.Second // longer than the lease of a dead machine
@@ -173,20 +167,13 @@ type index struct {
 	Volumes []string `json:"volumes"`
 }
 
-func encode[T any](value T) ([]byte, error) {
-	d := ceph.Document[T]{Format: format, Value: value}
-	if v, ok := any(value).(volumeState); ok && v.isBucket() {
-		d.Format = NewestFormat
-	} else if ok && v.Snapshots.QuarterHourly > 0 {
-		d.Format = StandbyFormat
-	} else if ok && v.hasOptions() {
-		d.Format = optionsFormat
-	}
-	return d.Encode()
+// encode takes the document that the value replaces, if there is one.
+func encode[T any](value T, stored []byte) ([]byte, error) {
+	return document.Rewrite(stored, ceph.Document[T]{Format: format, Value: value})
 }
 
 func decode[T any](name string, data []byte) (T, error) {
-	return ceph.DecodeDocument[T](name, data, NewestFormat)
+	return ceph.DecodeDocument[T](name, data, format)
 }
 
 // isDamaged reports whether an error comes from decode.
@@ -211,22 +198,27 @@ func (s *Service) openStore(ctx context.Context) (store, error) {
 }
 
 // load returns the zero value if the object does not exist.
-func load[T any](ctx context.Context, st store, name string) (value T, err error) {
+func load[T any](ctx context.Context, st store, name string) (T, error) {
+	value, _, err := loadStored[T](ctx, st, name)
+	return value, err
+}
+
+func loadStored[T any](ctx context.Context, st store, name string) (value T, data []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	data, err := st.objects.Read(ctx, name)
-	if errors.Is(err, fault.NotFound) {
-		return value, nil
+	switch data, err = st.objects.Read(ctx, name); {
+	case errors.Is(err, fault.NotFound):
+		return value, nil, nil
+	case err != nil:
+		return value, nil, fmt.Errorf("read the state of %s: %w", name, err)
 	}
-	if err != nil {
-		return value, fmt.Errorf("read the state of %s: %w", name, err)
-	}
-	return decode[T](name, data)
+	value, err = decode[T](name, data)
+	return value, data, err
 }
 
 // lease describes a lease on an object, which is created if necessary.
 func (st store) lease(name, purpose string, waiting func()) ceph.Hold {
-	empty, _ := encode(struct{}{}) // cannot fail
+	empty, _ := encode(struct{}{}, nil) // cannot fail
 	return ceph.Hold{
 		Objects: st.objects, Object: name, Initial: empty, Waiting: waiting, Timeout: storeTimeout,
 		Lease: ceph.Lease{Name: purpose, Cookie: rand.Text(), Description: st.holder, TTL: leaseTTL},
@@ -258,13 +250,12 @@ func update[T any](ctx context.Context, x *access, name string, change func(*T) 
 		return fmt.Errorf("lock the state of %s: %w", name, err)
 	}
 	x.changed.Store(true)
-	value, err := load[T](ctx, x.store, name)
+	value, data, err := loadStored[T](ctx, x.store, name)
 	if err == nil {
 		err = change(&value)
 	}
-	var data []byte
 	if err == nil {
-		data, err = encode(value)
+		data, err = encode(value, data)
 	}
 	switch {
 	case err == nil:
@@ -307,10 +298,6 @@ func (x *access) updateVolume(ctx context.Context, volumeType, name string, chan
 			return cmp.Or(list(false), err)
 		case err != nil || slices.Contains(known.Volumes, key):
 			return err
-		case v.isBucket():
-			if err := x.requireBucketFormat(ctx); err != nil {
-				return err
-			}
 		}
 		return list(true)
 	})

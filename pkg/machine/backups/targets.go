@@ -26,6 +26,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members
+
 // TargetPrefix is the place of the targets in the monitors' key-value store. They have passwords, and CSI clients can read the pool with
 // the rest of the state.
 const TargetPrefix = "holdfast/backup-target/"
@@ -54,7 +56,11 @@ func (st store) targets(ctx context.Context) (list []target, err error) {
 }
 
 func (x repositories) saveTarget(ctx context.Context, t target) error {
-	data, err := encode(t)
+	stored, err := commands.ConfigKeyDump(ctx, x.ceph, TargetPrefix)
+	if err != nil {
+		return fmt.Errorf("read the backup targets: %w", err)
+	}
+	data, err := encode(t, []byte(stored[TargetPrefix+t.Name]))
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks one-machine members
+
 // test reads a part of a target's data, and restores the sample files of each volume's newest backup. The caller holds the lease.
 func (x saver) test(ctx context.Context, t target, full bool, limit time.Duration) (result backupapi.Tested, err error) {
 	result.Target = t.Name

@@ -123,9 +123,6 @@ func (r *Rotator) checkMachines(all responses) error {
 	}
 	for _, m := range all {
 		switch {
-		case errors.Is(m.err, fault.Unsupported):
-			return fault.New(fault.Precondition, "%s runs another version of Holdfast: install this version there, and run `holdfastd restart`",
-				m.Name)
 		case errors.Is(m.err, fault.Unavailable):
 			return fault.New(fault.Unavailable, "%s is down, and would keep the old keys: start it. If it is lost or stolen, run "+
 				"`holdfast nodes remove %s` (%v)", m.Name, shell.Quote(m.Name), m.err)

@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
 
+//holdfast:checks members
+
 // exposureChecks proposes a rotation after `holdfast nodes remove`.
 func (r *Rotator) exposureChecks(rotate string) []health.Check {
 	if r.Members == nil || len(r.Members.Roster().Exposed) == 0 {

@@ -308,7 +308,7 @@ func TestARotationCanBeRepeatedAfterAPowerCutAtAnyPoint(t *testing.T) {
 func TestARotationIsRefusedUnlessEveryMachineCanTakePart(t *testing.T) {
 	for want, prepare := range map[string]func(*world){
 		"holdfast nodes remove m3":         func(w *world) { w.machines[2].rotator = nil },
-		"m3 runs another version":          func(w *world) { w.machines[2].isOld = true },
+		"upgrade Holdfast there":           func(w *world) { w.machines[2].isOld = true },
 		"m3 is in maintenance":             func(w *world) { w.list.Machines[2].Maintenance.Requested = time.Now() },
 		"m3 has not finished its join":     func(w *world) { w.list.Machines[2].Stage = roster.Joining },
 		"not replaced: m3: cannot unmount": func(w *world) { w.machines[2].isBusy = true },

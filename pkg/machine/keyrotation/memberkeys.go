@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
@@ -18,7 +17,7 @@ import (
 // Each member also gets a new private key, which never leaves it. The roster lists that key as NextKey before the commit, so the machines
 // can switch in any order and without a quorum. The old key never gets a certificate of the new CA, so it needs no revocation.
 
-// memberKeys has the hashes of a member's public keys. Both are empty for a single machine, and in the reports of older versions.
+// memberKeys has the hashes of a member's public keys. Both are empty for a single machine.
 type memberKeys struct {
 	Current string `json:"current,omitempty"`
 	Next    string `json:"next,omitempty"`
@@ -90,15 +89,12 @@ func (r *Rotator) announce(ctx context.Context, all responses) error {
 	if r.Members == nil {
 		return nil
 	}
-	hasOlder := slices.ContainsFunc(all, func(m response) bool { return m.Keys.Next == "" })
 	return r.Members.ChangeRoster(ctx, "prepared a key rotation, and cancelled the invitations", func(list *roster.Roster) error {
 		list.Cancel(list.OpenInvitations(time.Now()))
 		list.Invitations = nil // a used one would count as open once its machine has another key
 		recordSwitches(list, all)
 		for _, one := range all {
-			if m := list.Machine(one.Name); m != nil && hasOlder {
-				m.NextKey = ""
-			} else if m != nil {
+			if m := list.Machine(one.Name); m != nil {
 				m.NextKey = one.Keys.Next
 			}
 		}

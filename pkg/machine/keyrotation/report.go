@@ -20,6 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 )
 
+//holdfast:checks one-machine members
+
 // This file describes a rotation to the user: before it starts, while it runs, and in the status.
 
 // staysOnMembers reports whether only the cluster's own machines use an entity. Its key can then have the newest type.
@@ -48,7 +50,7 @@ func (r *Rotator) describe(
 		}
 	}
 	plan.Clients = slices.Compact(slices.Sorted(slices.Values(plan.Clients)))
-	plan.ReplacesMemberKeys = r.Members == nil || !all.any(func(s state) bool { return s.Keys.Current == "" })
+	plan.ReplacesMemberKeys = true
 	plan.ShareClients = r.Machine.ShareClients(ctx)
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()

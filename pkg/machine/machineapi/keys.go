@@ -36,7 +36,7 @@ type RotationPlan struct {
 	Connected []string `json:"connected,omitempty"` // the connections from machines that are not members, as USER from IP
 	// ShareClients describes the connections to SMB and NFS shares, which are interrupted.
 	ShareClients []string `json:"share_clients,omitempty"`
-	// ReplacesMemberKeys is false if a member runs a version that keeps its private TLS key, or if that is unknown.
+	// ReplacesMemberKeys is always true. The CLI of clusterversion.Oldest warns without it.
 	ReplacesMemberKeys bool `json:"replaces_member_keys,omitempty"`
 }
 

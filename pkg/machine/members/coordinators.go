@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
@@ -18,6 +19,8 @@ type Coordinators interface {
 	Follow(ctx context.Context, monitors []decide.Monitor, address func(name string) string) error
 	// RemoveVoter removes a coordinator from the raft cluster, if it is a member.
 	RemoveVoter(ctx context.Context, name string) error
+	// RaiseVersion reports that all machines support this program's cluster version.
+	RaiseVersion(ctx context.Context) (clusterversion.State, error)
 	Close()
 }
 

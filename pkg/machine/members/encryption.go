@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -29,6 +28,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
+
+//holdfast:checks members
 
 // Encryption turns Ceph's secure mode on or off in a running cluster. The roster has the setting, ceph.conf follows it, and the daemons
 // restart as in an upgrade. Clients need no setting, because they accept secure mode when a daemon offers nothing else.
@@ -150,8 +151,8 @@ func (e *Encryption) allModes(ctx context.Context) (all modes, err error) {
 		var one modes
 		if m.Name == e.Name {
 			one, err = e.ownModes(ctx, r.Encode())
-		} else if one, err = callModes.Call(ctx, e.ClientOf(m), r.Encode()); errors.Is(err, fault.Unsupported) {
-			return fault.New(fault.Precondition, "it runs an older Holdfast: install this version there, and run `holdfastd restart`")
+		} else {
+			one, err = callModes.Call(ctx, e.ClientOf(m), r.Encode())
 		}
 		mu.Lock()
 		defer mu.Unlock()

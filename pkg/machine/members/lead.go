@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
@@ -50,6 +51,7 @@ const (
 type leaderState struct {
 	leads    atomic.Bool
 	absences rollout.Absences
+	version  atomic.Pointer[clusterversion.State] // the coordinators' last response
 
 	// Only the lead loop uses these fields.
 	capsSet bool
@@ -197,6 +199,7 @@ func (s *Member) leadOnce(ctx context.Context, rescued int64) (work []string) {
 	note(p.maintainMachines(ctx, settled))
 	note(p.limitCopies(ctx))
 	note(p.recordRelease(ctx))
+	note(p.raiseVersion(ctx))
 	for _, m := range s.Roster().Machines {
 		switch {
 		case m.Stage == roster.Leaving:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -101,6 +102,10 @@ func (c fakeCoordinators) Roster(context.Context) (coordinatorapi.Roster, error)
 }
 func (fakeCoordinators) RemoveVoter(context.Context, string) error { return nil }
 func (fakeCoordinators) Close()                                    {}
+
+func (fakeCoordinators) RaiseVersion(context.Context) (clusterversion.State, error) {
+	return clusterversion.State{Version: clusterversion.Current}, nil
+}
 
 func (fakeCoordinators) Follow(context.Context, []decide.Monitor, func(string) string) error {
 	return nil

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
 
+//holdfast:checks members
+
 // repair does the recurring repairs. The pass is their rollout.UpkeepRuntime.
 func (p *pass) repair(ctx context.Context) error {
 	seen, failed := p.cluster.Observe(ctx, false)

@@ -1,15 +1,12 @@
 package members
 
 import (
-	"errors"
 	"net"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
@@ -110,20 +107,5 @@ func TestProblemsNameTheirMachineAndOmitNotes(t *testing.T) {
 	}}
 	if got := p.On("m2").Causes; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
-	}
-}
-
-func TestAMachineOfUnknownVersionDoesNotHideAnOlderOne(t *testing.T) {
-	watch := peerWatch{states: map[string]PeerState{
-		"old": {Seen: time.Now(), Report: Report{BackupFormat: 1}}, "new": {Seen: time.Now(), Report: Report{BackupFormat: 2}},
-	}}
-	for keys, want := range map[string]error{"new": nil, "silent new": fault.Unavailable, "silent old new": fault.Precondition} {
-		var machines []roster.Machine
-		for key := range strings.FieldsSeq(keys) {
-			machines = append(machines, roster.Machine{Name: key, Key: key})
-		}
-		if err := watch.requireFormat(machines, func(r Report) int { return r.BackupFormat }, 2); !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", keys, err, want)
-		}
 	}
 }

@@ -56,12 +56,7 @@ type Report struct {
 	Problems Problems        `json:"problems,omitzero"`
 	// HasActiveOSD is set if one of the machine's OSDs works, and can therefore report the failure of others.
 	HasActiveOSD bool `json:"has_active_osd,omitempty"`
-	// These are the newest formats of the backups' and the shares' state that the supervisor reads. Older versions report none.
-	BackupFormat int `json:"backup_format,omitempty"`
-	ShareFormat  int `json:"share_format,omitempty"`
-
-	// StandsIn is set if the supervisor sends the notifications of machines that are down. Older versions do not.
-	StandsIn bool `json:"stands_in,omitempty"`
+	Support
 	Programs
 }
 
@@ -99,25 +94,6 @@ func (s *Member) StateOf(ctx context.Context, m roster.Machine) PeerState {
 		return PeerState{Report: s.report(ctx, reportRequest{Roster: s.Roster().Version}), Seen: time.Now()}
 	}
 	return s.peers.state(m)
-}
-
-// RequireFormat returns an error unless every other machine has reported that it reads a format of stored data. newest selects the data.
-func (s *Member) RequireFormat(ctx context.Context, newest func(Report) int, format int) error {
-	_ = s.AskPeers(ctx, false) // for a machine that is down, its last report counts
-	return s.peers.requireFormat(s.Others(), newest, format)
-}
-
-// requireFormat prefers a machine that is known to be older (Precondition) to one whose version is unknown (Unavailable).
-func (w *peerWatch) requireFormat(machines []roster.Machine, newest func(Report) int, format int) (unknown error) {
-	for _, m := range machines {
-		switch state := w.state(m); {
-		case state.Seen.IsZero():
-			unknown = cmp.Or(unknown, fault.New(fault.Unavailable, "%s does not respond, so its version is unknown: start it first", m.Name))
-		case newest(state.Report) < format:
-			return fault.New(fault.Precondition, "%s runs an older Holdfast: upgrade it first", m.Name)
-		}
-	}
-	return unknown
 }
 
 func (w *peerWatch) state(m roster.Machine) PeerState {
@@ -300,7 +276,7 @@ func (s *Member) ProblemsOfOthers() (all Problems) {
 // report completes the machine's own part of a report.
 func (s *Member) report(ctx context.Context, request reportRequest) Report {
 	r, report := s.Roster(), s.machine.Describe(ctx, request.Fresh)
-	report.Version, report.Work = r.Version, s.leader.currentWork()
+	report.Version, report.Work, report.Support = r.Version, s.leader.currentWork(), ownSupport()
 	if r.After(request.Roster) {
 		report.Roster = r.Encode()
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks members
+
 // Problems are the health checks that only their machine can make. Every member shows those of all others.
 type Problems struct {
 	// Causes, such as a full disk, can explain Ceph's checks. Effects, such as a volume that is down, can be explained by them.

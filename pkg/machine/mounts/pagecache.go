@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
 
+//holdfast:checks members
+
 // PageCache reports the volumes from which this machine may read old data.
 //
 // ceph-fuse cannot turn the kernel's page cache off for a file that another client is changing, so it has that cache only if the user has

@@ -17,7 +17,7 @@ type Invitation struct {
 	Expires time.Time `json:"expires"`
 	// Key is the hash of the key that has used the token. That key may use it again, because a join can be interrupted.
 	Key string `json:"key,omitempty"`
-	// By is the machine that has issued the token. An older program does not set it, and may drop it.
+	// By is the machine that has issued the token. It is empty in the rosters of early versions.
 	By string `json:"by,omitempty"`
 }
 

@@ -6,7 +6,6 @@ package roster
 
 import (
 	"cmp"
-	"encoding/json"
 	"net"
 	"net/netip"
 	"regexp"
@@ -14,25 +13,24 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 )
 
-// Format is the version of the roster's encoding. A program refuses a newer format, because it would drop the fields that it does not
-// know when it changes the roster.
-const Format = 1
+// Format is the roster's format: the cluster version. A program refuses a newer one, and so does not start as a member.
+const Format = int(clusterversion.Current)
 
-// encryptedFormat replaces Format while the network is encrypted. It keeps older programs out, whose daemons would not encrypt.
-const encryptedFormat = 2
+// ClusterVersion returns the roster's copy of the cluster version.
+func (r *Roster) ClusterVersion() clusterversion.Version { return clusterversion.Stored(r.Format) }
 
-// SetEncrypted changes whether Ceph's daemons accept only encrypted connections.
-func (r *Roster) SetEncrypted(on bool) {
-	r.Ceph.Encrypted, r.Format = on, Format
-	if on {
-		r.Format = encryptedFormat
-	}
-}
+// RaiseVersion never lowers the version.
+func (r *Roster) RaiseVersion(to clusterversion.Version) { r.Format = max(r.Format, int(to)) }
+
+// SetEncrypted changes whether Ceph's daemons accept only encrypted connections. Format 2 keeps out the programs that cannot encrypt.
+func (r *Roster) SetEncrypted(on bool) { r.Ceph.Encrypted, r.Format = on, max(r.Format, 2) }
 
 // Version orders the copies of a roster.
 type Version struct {
@@ -62,14 +60,16 @@ type Roster struct {
 	Invitations     []Invitation `json:"invitations,omitempty"`
 	// Revoked lists the keys of the machines that were removed.
 	Revoked []string `json:"revoked,omitempty"`
-	// Left lists the revoked keys of machines whose data has moved to the others. An older program may drop it.
+	// Left lists the revoked keys of machines whose data has moved to the others.
 	Left []string `json:"left,omitempty"`
 	// SingleCopyWrites is the user's consent to writes that reach only one copy. It lasts until all copies are back.
 	SingleCopyWrites bool `json:"single_copy_writes,omitempty"`
-	// Release is the major version of Ceph that the cluster requires of its OSDs, or 0. An older program may drop it.
+	// Release is the major version of Ceph that the cluster requires of its OSDs, or 0.
 	Release int `json:"release,omitempty"`
-	// Exposed lists the machines that were removed without their help, and still know the cluster's keys. An older program may drop it.
+	// Exposed lists the machines that were removed without their help, and still know the cluster's keys.
 	Exposed []Exposure `json:"exposed,omitempty"`
+
+	Unknown document.Unknown `json:"-"`
 }
 
 // Exposure is a removed machine, with the key that it had.
@@ -109,9 +109,9 @@ type Machine struct {
 	Maintenance Maintenance `json:"maintenance,omitzero"`
 	// Stays is set after a departure was cancelled, until the leader has offered the machine's OSDs to the pools again.
 	Stays bool `json:"stays,omitempty"`
-	// Layouts lists the pool layouts that the user has confirmed for the machine's departure. An older program may drop it.
+	// Layouts lists the pool layouts that the user has confirmed for the machine's departure.
 	Layouts string `json:"layouts,omitempty"`
-	// NextKey replaces Key when the machine switches to the secrets of a rotation. It is only set if all machines support it.
+	// NextKey replaces Key when the machine switches to the secrets of a rotation.
 	NextKey string `json:"next_key,omitempty"`
 }
 
@@ -250,8 +250,8 @@ func (r *Roster) Remove(m *Machine) {
 
 // Encode returns the roster as JSON.
 func (r *Roster) Encode() []byte {
-	data, _ := json.MarshalIndent(r, "", "  ") //nolint:errchkjson // the times come from the clock or from JSON
-	return append(data, '\n')
+	data, _ := document.Encode(r, r.Unknown) // the times come from the clock or from JSON, and each list's objects have names
+	return document.Indent(data)
 }
 
 // Clone returns a copy that shares nothing with r.
@@ -287,10 +287,11 @@ func CheckName(name string) error {
 // Parse reads the result of Encode.
 func Parse(data []byte) (*Roster, error) {
 	var r Roster
-	if err := json.Unmarshal(data, &r); err != nil {
+	var err error
+	if r.Unknown, err = document.Decode(data, &r); err != nil {
 		return nil, fault.New(fault.Invalid, "read the list of machines: %w", err)
 	}
-	if r.Format > encryptedFormat {
+	if r.Format > Format {
 		return nil, fault.New(fault.Unsupported, "a newer Holdfast has written the list of machines (format %d): upgrade this machine", r.Format)
 	}
 	if r.Format < 1 || r.Ceph.FSID == "" || len(r.Machines) == 0 || len(r.Ceph.Monitors) == 0 {

@@ -245,7 +245,7 @@ func TestReservedNamesAreRefusedWithTheirReason(t *testing.T) {
 	}
 }
 
-func TestARosterWithEncryptionHasAFormatThatOlderProgramsRefuse(t *testing.T) {
+func TestAChangeOfTheEncryptionKeepsTheClusterVersion(t *testing.T) {
 	r := &Roster{
 		Format: Format, Machines: []Machine{{Name: "m1", Address: "10.0.0.1"}},
 		Ceph: daemon.Cluster{FSID: "id", Monitors: []daemon.Monitor{{ID: "a", Address: "10.0.0.1"}}},
@@ -253,7 +253,7 @@ func TestARosterWithEncryptionHasAFormatThatOlderProgramsRefuse(t *testing.T) {
 	for _, on := range []bool{true, false} {
 		r.SetEncrypted(on)
 		read, err := Parse(r.Encode())
-		if err != nil || read.Format > 1 != on || strings.Contains(read.Ceph.Endpoints()[0], "v1:") == on {
+		if err != nil || read.Format != Format || strings.Contains(read.Ceph.Endpoints()[0], "v1:") == on {
 			t.Errorf("with encryption %t, the roster is %+v (error: %v)", on, read, err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
-	"github.com/holdfast-storage/holdfast/pkg/share/sharestore"
 )
 
 // This file has the calls that change only the stored settings.
@@ -18,15 +17,12 @@ func (s *Service) try(ctx context.Context, change func(*state) error) (after sta
 	if after, err = s.store().Read(ctx); err != nil {
 		return after, nil, err
 	}
-	known, format := after.Surprises(), sharestore.FormatOf(after.Config)
+	known := after.Surprises()
 	if err := change(&after); err != nil {
 		return after, nil, err
 	}
 	warnings = slices.DeleteFunc(after.Surprises(), func(text string) bool { return slices.Contains(known, text) })
-	if needed := sharestore.FormatOf(after.Config); needed > format {
-		err = s.RequireFormat(ctx, needed)
-	}
-	return after, warnings, err
+	return after, warnings, nil
 }
 
 // change stores a change unless it is a dry run, and waits for the servers. notesOf may be nil.

@@ -41,8 +41,6 @@ type Config struct {
 	Members            Members       // nil unless the machine is a member
 	IsUp               func() bool   // whether the startup has come far enough for the shares
 	Host               func() string // the machine's own address for clients
-	// RequireFormat refuses a format of the state that another machine cannot read, because it would stop serving the shares.
-	RequireFormat func(ctx context.Context, format int) error
 	// CheckComplete refuses a volume whose restore has not finished, because it is deleted if the restore fails.
 	CheckComplete func(context.Context, csiclient.Volume) error
 	IsRestored    func(csiclient.Volume) bool // whether a restore has created the volume

@@ -23,6 +23,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
 )
 
+//holdfast:checks one-machine members
+
 // view is this machine's last knowledge of the shares.
 type view struct {
 	state

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/csi/server"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -78,6 +79,7 @@ func (c *scene) addMember(report members.Report, err error) {
 	c.s.in.Member.Use(&roster.Roster{
 		Machines: []roster.Machine{{Name: "m1"}, other}, Coordinators: []roster.Coordinator{{Name: "c1", Machine: "m1"}},
 	})
+	report.ClusterVersion = clusterversion.Current
 	c.s.in.Member.Record(other, report, err)
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
-	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
@@ -41,7 +40,6 @@ type protection interface {
 func (s *Supervisor) newProtection() *backups.Service {
 	return backups.New(backups.Config{
 		DataDir: s.in.Dir, FSID: s.in.State.FSID, Machine: s.in.State.NodeName, Connect: s.access.Connect, IsOwnS3: s.isOwnS3,
-		RequireFormat: s.requireFormat(func(r members.Report) int { return r.BackupFormat }),
 		DescribeShare: func(ctx context.Context, id string) (*share.Description, error) { return s.shares.Describe(ctx, id) },
 		Gateway:       func() backups.Gateway { return s.s3 },
 		PeerOf:        s.peerOf,
@@ -49,16 +47,6 @@ func (s *Supervisor) newProtection() *backups.Service {
 		Ready:         func() bool { return s.in.State.CSI && s.life.IsUp() },
 		Command:       verdict.Facts{Dir: s.in.Dir}.Command, Runner: command.Child{}, Now: time.Now, Log: s.in.Tools.Log,
 	})
-}
-
-// requireFormat returns a function that refuses a format of stored data unless every other machine reads it.
-func (s *Supervisor) requireFormat(newest func(members.Report) int) func(context.Context, int) error {
-	return func(ctx context.Context, format int) error {
-		if !s.in.IsMember() {
-			return nil
-		}
-		return s.in.Member.RequireFormat(ctx, newest, format)
-	}
 }
 
 // isOwnS3 recognises this machine's gateway, and takes any port on another member for that member's gateway.

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
+//holdfast:checks one-machine members
+
 // This file handles the certificates that the user chose. Those of the cluster's CA are renewed by Supervisor.renew.
 
 const followInterval = 5 * time.Second

@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/backup/backupapi"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
-	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/mounts"
 	"github.com/holdfast-storage/holdfast/pkg/machine/shares"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
@@ -51,9 +50,8 @@ func (s *Supervisor) newShares() *shares.Service {
 		Dir: s.in.Dir, FSID: s.in.State.FSID, Machine: cmp.Or(s.in.State.Member,
 			s.in.State.NodeName), Server: s.in.SharesCommand(), Children: s.children,
 		Connect: s.access.Connect, Monitors: s.in.MonitorAddresses, Host: s.in.AddressForClients, Log: s.in.Tools.Log,
-		IsUp:          func() bool { return s.in.State.CSI && s.life.MayServeShares() },
-		IsRestored:    func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
-		RequireFormat: s.requireFormat(func(r members.Report) int { return r.ShareFormat }),
+		IsUp:       func() bool { return s.in.State.CSI && s.life.MayServeShares() },
+		IsRestored: func(v csiclient.Volume) bool { return backupapi.MarkOf(v.Name, v.Driver, v.Context).Mark != "" },
 		CheckComplete: func(ctx context.Context, v csiclient.Volume) error {
 			return s.protection.CheckRestored(ctx, backupapi.MarkOf(v.Name, v.Driver, v.Context))
 		},

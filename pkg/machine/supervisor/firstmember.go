@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/listen"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
@@ -109,7 +110,7 @@ func (s *Supervisor) becomeMember(next *installation.State) error {
 		if port == next.PortHigh {
 			next.PortHigh--
 		}
-		next.Version, next.Member, next.OSDs, next.S3 = installation.MemberStateVersion, next.NodeName, now.OSDs, now.S3
+		next.Version, next.Member, next.OSDs, next.S3 = int(clusterversion.Current), next.NodeName, now.OSDs, now.S3
 		if err := members.WriteRoster(s.in.Dir, next.FirstRoster(key, port)); err != nil {
 			return err
 		}

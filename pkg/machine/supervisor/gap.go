@@ -12,6 +12,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
 )
 
+//holdfast:checks one-machine members
+
 const (
 	dutyInterval = 10 * time.Second
 	// plannedGap is how long a supervisor that has exited on a signal may be absent without a report, as it is during an upgrade.

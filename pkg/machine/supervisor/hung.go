@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 )
 
+//holdfast:checks one-machine members
+
 const (
 	pingInterval = 20 * time.Second
 	pingTimeout  = 20 * time.Second

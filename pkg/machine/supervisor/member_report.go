@@ -11,12 +11,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
-	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/membership"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
-	"github.com/holdfast-storage/holdfast/pkg/share/sharestore"
 )
 
 // programsInterval is how often a machine checks whether Ceph's programs were replaced.
@@ -63,10 +61,7 @@ func (m *ownMachine) Restart(ctx context.Context, refs []config.Ref) error {
 }
 
 func (m *ownMachine) Describe(ctx context.Context, fresh bool) members.Report {
-	report := members.Report{
-		Paused: m.own.Paused.Load(), HasActiveOSD: m.own.HasActiveOSD.Load(), BackupFormat: backups.NewestFormat,
-		ShareFormat: sharestore.NewestFormat, StandsIn: true, Programs: m.programs(ctx, fresh),
-	}
+	report := members.Report{Paused: m.own.Paused.Load(), HasActiveOSD: m.own.HasActiveOSD.Load(), Programs: m.programs(ctx, fresh)}
 	if problems := m.own.Problems.Load(); problems != nil {
 		report.Problems = *problems
 	}

@@ -24,6 +24,7 @@ func (s *Supervisor) machines(ctx context.Context, seen verdict.Observation, fai
 	r := s.in.Roster()
 	all := &statusapi.Machines{This: s.in.State.Member, Quorum: failed == nil && !seen.Stale(), Encrypted: r.Ceph.Encrypted}
 	all.Invitations = membership.DescribeInvitations(r, r.OpenInvitations(time.Now()))
+	all.ClusterVersion = int(r.ClusterVersion())
 	outdated := false // Ceph still counts on a machine that is absent
 	for _, m := range r.Machines {
 		if m.Name == s.in.State.Member {

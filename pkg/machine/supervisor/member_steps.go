@@ -97,7 +97,7 @@ func (s *startup) greetPeers(ctx context.Context) error {
 	if s.in.WasRemoved() {
 		return members.RemovedError(s.in.Dir)
 	}
-	return errors.Join(members.CheckNotACopy(ctx, s.in.Roster(), s.in.State.Member, s.in.State.Address),
+	return errors.Join(s.in.Member.CheckPeersSupported(), members.CheckNotACopy(ctx, s.in.Roster(), s.in.State.Member, s.in.State.Address),
 		// the cluster may have been upgraded while this machine was off
 		installation.CheckReleaseGap(s.in.Config.Ceph, s.in.RequiredRelease(), s.in.Dir))
 }

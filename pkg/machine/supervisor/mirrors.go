@@ -12,9 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/metrics"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
-	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/failover"
-	"github.com/holdfast-storage/holdfast/pkg/machine/members"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
@@ -27,11 +25,9 @@ type mirroring interface {
 }
 
 func (s *Supervisor) newMirroring() *mirror.Service {
-	requireFormat := s.requireFormat(func(r members.Report) int { return r.BackupFormat })
 	return mirror.New(mirror.OnMachine(s.in.Dir, mirror.Config{
 		FSID: s.in.State.FSID, Machine: s.in.State.NodeName, Connect: s.access.Connect,
-		Ready:          func() bool { return s.in.State.CSI && s.life.IsUp() },
-		RequireSupport: func(ctx context.Context) error { return requireFormat(ctx, backups.StandbyFormat) },
+		Ready: func() bool { return s.in.State.CSI && s.life.IsUp() },
 		Schedule: func(driver storage.Driver, volume string) (rule retention.Rule) {
 			rows, _ := s.protection.Status()
 			for _, row := range rows {

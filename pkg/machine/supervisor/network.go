@@ -9,6 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/verdict"
 )
 
+//holdfast:checks one-machine members
+
 // plainNetworkChecks reports a cluster that listens on the network without encryption. It is only a note, because the user may have
 // chosen that.
 func plainNetworkChecks(in *installation.Installation) []health.Check {

@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/membership"
 )
 
+//holdfast:checks one-machine members
+
 // A rescue keeps the earlier keys and monitors in a directory. Those copies are secrets that no rotation replaces, but they may also be the
 // only keys of some data.
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 	"github.com/holdfast-storage/holdfast/pkg/machine/backups"
 	"github.com/holdfast-storage/holdfast/pkg/machine/settingscopy"
@@ -72,7 +71,7 @@ func (y *settingsSync) downMembers(ctx context.Context) (down []string, isChosen
 	for _, m := range y.Member.Others() {
 		if state := y.Member.StateOf(ctx, m); !state.IsUp() && state.Err != nil {
 			down = append(down, m.Name)
-		} else if m.Name < y.State.Member && state.Report.StandsIn {
+		} else if m.Name < y.State.Member {
 			isChosen = false
 		}
 	}
@@ -90,20 +89,7 @@ func (y *settingsSync) update(ctx context.Context) error {
 	}
 	// Only the leader is sure to know a machine that has just joined.
 	isGone := func(machine string) bool { return !y.HasMachine(machine) && (!y.IsMember() || y.Member.Leads()) }
-	return errors.Join(y.targets.Exchange(ctx, c, isGone), y.publishExport(ctx, c), y.copy.Update(ctx))
-}
-
-// publishExport notifies the other members of an export that an earlier version has recorded only here.
-func (y *settingsSync) publishExport(ctx context.Context, c commands.Conn) error {
-	record, missing := os.ReadFile(installation.ExportedPath(y.Dir))
-	if missing != nil {
-		return nil //nolint:nilerr // nothing was exported
-	}
-	saved, err := commands.ConfigKeyDump(ctx, c, installation.SavedPrefix)
-	if err != nil || saved[installation.ExportedKey] != "" {
-		return err
-	}
-	return y.access.SetSaved(ctx, installation.ExportedKey, string(record))
+	return errors.Join(y.targets.Exchange(ctx, c, isGone), y.copy.Update(ctx))
 }
 
 // restore is the startup step after a rescue. If it fails, the loop tries again.

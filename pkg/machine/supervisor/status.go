@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/listen"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/sizing"
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
@@ -100,6 +101,7 @@ func (s *Supervisor) readMachine(ctx context.Context, f *verdict.Facts) {
 	if s.in.IsMember() {
 		f.Holds, f.Cached = s.in.History().Holds(), s.sharing.PageCache.Notes()
 		f.Network, f.Unfinalized = s.network.Checks(), s.in.Member.UpgradeChecks()
+		f.Versions = admin.VersionChecks(s.in.Member.ClusterVersion(), "start these members, and upgrade Holdfast on them")
 	} else if !s.in.IsClient() {
 		f.Outdated = s.processes.Outdated()
 	}

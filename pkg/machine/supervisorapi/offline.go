@@ -17,6 +17,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
+//holdfast:checks one-machine members
+
 // Offline derives the status of a cluster without a supervisor from its directory and the process table. It returns fault.NotFound if the
 // directory contains no cluster.
 func Offline(dir string) (*statusapi.Status, error) {

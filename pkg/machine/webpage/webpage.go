@@ -5,7 +5,6 @@ package webpage
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
@@ -22,7 +21,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/listen"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -118,11 +117,7 @@ func (p Config) workFile(name string) string { return p.file("page", name) }
 
 // SaveSettings stores the page's settings in a data directory.
 func SaveSettings(dir string, settings model.PageSettings) error {
-	data, err := json.MarshalIndent(settings, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode the web page's settings: %w", err)
-	}
-	return durable.WriteFile(model.PageSettingsFile(dir), append(data, '\n'), 0o600)
+	return document.RewriteFile(model.PageSettingsFile(dir), settings, 0o600)
 }
 
 // Command returns the command of the page's process.

@@ -14,12 +14,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-storage/holdfast/csi/fence"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -34,19 +34,11 @@ const (
 	namespace   = "shares"
 	stateObject = "state"
 
-	// NewestFormat adds groups, paused shares and Share.Prepare. A state without them is stored in format 1, which all versions read.
-	NewestFormat = 2
+	// format 1 lacks groups, paused shares and Share.Prepare.
+	format = 2
 	// The object is padded to a multiple of granule, because a full pool accepts only writes that do not grow it.
 	granule = 16 << 10
 )
-
-// FormatOf returns the oldest format that can store a configuration.
-func FormatOf(c share.Config) int {
-	if len(c.Groups)+len(c.Paused) > 0 || slices.ContainsFunc(c.Shares, func(s share.Share) bool { return s.Prepare != nil }) {
-		return NewestFormat
-	}
-	return 1
-}
 
 // State is a server's configuration, and where it runs.
 type State struct {
@@ -71,7 +63,7 @@ type Client struct {
 
 func (st Store) decode(raw []byte) (now State, err error) {
 	err = json.Unmarshal(raw, &now)
-	if now.Format > NewestFormat {
+	if now.Format > format {
 		return State{}, fault.New(fault.Unsupported, "a newer Holdfast has stored the shares: upgrade this machine")
 	}
 	if err == nil && now.Format < 1 {
@@ -109,8 +101,8 @@ func (st Store) Read(ctx context.Context) (State, error) {
 
 // Swap stores a changed state. It returns fault.Aborted if another one was stored since it was read.
 func (st Store) Swap(ctx context.Context, next State) (State, error) {
-	next.Format, next.Serial = FormatOf(next.Config), next.Serial+1
-	raw, unencoded := json.Marshal(next)
+	next.Format, next.Serial = format, next.Serial+1
+	raw, unencoded := document.Rewrite(next.raw, next)
 	c, err := st.Connect(ctx)
 	if err = cmp.Or(next.Check(), unencoded, err); err != nil {
 		return next, err

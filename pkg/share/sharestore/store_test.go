@@ -33,14 +33,6 @@ func TestTheStoredStateOpensWhole(t *testing.T) {
 	}
 }
 
-func TestOnlyNewSettingsNeedTheNewFormat(t *testing.T) {
-	for want, c := range map[int]share.Config{1: {Shares: []share.Share{{}}}, NewestFormat: {Groups: []share.UserGroup{{}}}} {
-		if got := FormatOf(c); got != want {
-			t.Errorf("%+v: %d", c, got)
-		}
-	}
-}
-
 func TestTheUsableSpaceLeavesAReserve(t *testing.T) {
 	got := usableSpace([]ceph.PoolInfo{
 		{Name: "files", Stored: 200, MaxAvail: 600, Size: 3, MinSize: 2}, {Name: "two copies", Stored: 150, MaxAvail: 900, Size: 2, MinSize: 1},

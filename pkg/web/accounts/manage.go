@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/web/backend"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
@@ -215,6 +215,6 @@ func (s *Store) edit(ctx context.Context, name string, change func(*record) erro
 // encode gives a record a new stamp.
 func (s *Store) encode(r *record) string {
 	r.Version, r.Stamp, r.Changed = recordVersion, rand.Text()[:16], s.Now().UTC().Truncate(time.Second)
-	data, _ := json.Marshal(r) // it has only strings, numbers and a time of this era
+	data, _ := document.Encode(r, r.Unknown) // it has only strings, numbers and a time of this era
 	return string(data)
 }

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -92,6 +93,8 @@ type record struct {
 	Password passwordHash `json:"password"`
 	TOTP     string       `json:"totp,omitempty"`           // the authenticator's secret
 	Recovery []string     `json:"recovery_codes,omitempty"` // their hashes
+
+	Unknown document.Unknown `json:"-"`
 }
 
 // entries is the content of Entries at one time. It is never changed.
@@ -99,7 +102,9 @@ type entries map[string]string
 
 // find ignores a record that is damaged or from a newer version, so nobody can log in with it.
 func (e entries) find(name string) (r record, found bool) {
-	ok := validName.MatchString(name) && json.Unmarshal([]byte(e[name]), &r) == nil && r.Version == recordVersion
+	var err error
+	r.Unknown, err = document.Decode([]byte(e[name]), &r)
+	ok := validName.MatchString(name) && err == nil && r.Version == recordVersion
 	return r, ok && r.Stamp != "" && r.Password.isValid()
 }
 

@@ -2,11 +2,14 @@ package operator
 
 import (
 	"bytes"
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
@@ -40,7 +43,19 @@ func testOperatorUpgrade(t *testing.T, commit string) {
 	b.startWriters(t)
 	b.openShop(t, "default")
 	identity := func() string { return b.kubectl(t, "get", "secret", "ceph-identity", "--output=jsonpath={.data}") }
-	keys, before := identity(), b.synced(t)
+	pgs := func() map[string]int {
+		var pools []struct {
+			Name string `json:"pool_name"`
+			PGs  int    `json:"pg_num_target"`
+		}
+		must(t, json.Unmarshal([]byte(b.ceph(t, "a", "osd", "pool", "ls", "detail", "--format=json")), &pools))
+		counts := map[string]int{}
+		for _, p := range pools {
+			counts[p.Name] = p.PGs
+		}
+		return counts
+	}
+	keys, before, pgsBefore := identity(), b.synced(t), pgs()
 
 	must(t, b.StartOperator(t.Context()))
 	eventually(t, "today's image in all pods of the cluster", func() (bool, string) {
@@ -49,6 +64,16 @@ func testOperatorUpgrade(t *testing.T, commit string) {
 		return !strings.Contains(images, "released") && task == "", task + ": " + images
 	})
 	must(t, b.AwaitOSDs(t.Context(), len(b.NodeNames())))
+	eventually(t, "today's cluster version", func() (bool, string) {
+		version := b.status(t, "clusterVersion")
+		return version == fmt.Sprint(clusterversion.Current), version + ": " + b.status(t, "checks")
+	})
+	pgsAfter := pgs()
+	for pool, count := range pgsBefore { // only an approved plan merges PGs
+		if pgsAfter[pool] < count {
+			t.Errorf("the upgrade has merged the PGs of %s from %d to %d", pool, count, pgsAfter[pool])
+		}
+	}
 	if identity() != keys {
 		t.Error("the cluster has other keys")
 	}

@@ -2,11 +2,15 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
@@ -67,6 +71,7 @@ func TestReleasedMountsAreKept(t *testing.T) {
 
 	m1.upgradeHoldfast()
 	requireService()
+	m1.awaitVersion(clusterversion.Oldest, "m2", "m3")
 	m1.holdfast("volume", "protect", "data", "--snapshots", "yearly=1")
 	m2.awaitScheduledSnapshot("data")
 	for _, m := range []*machine{m1, m2} { // one of each version
@@ -80,8 +85,12 @@ func TestReleasedMountsAreKept(t *testing.T) {
 	requireService()
 	m2.holdfast("volume", "protect", "shared", "--snapshots", "yearly=1")
 	m3.awaitScheduledSnapshot("shared")
+	m3.awaitVersion(clusterversion.Oldest, "m2")
 
 	m2.upgradeHoldfast()
+	for _, m := range l.all() {
+		m.awaitVersion(clusterversion.Current)
+	}
 	requireService()
 	block.stop()
 	files.stop()
@@ -89,9 +98,28 @@ func TestReleasedMountsAreKept(t *testing.T) {
 		m3.holdfast("volume", "umount", name)
 		m1.verify(m1.mount(name, ""), w) // a new mount has no cached data
 	}
+	m2.holdfast("down")
+	m2.useRelease(released.Latest)
+	m2.refused("a newer Holdfast", "up")
+}
+
+// awaitVersion waits until the status has a cluster version, and names exactly the given machines as the reason.
+func (m *machine) awaitVersion(want clusterversion.Version, behind ...string) {
+	m.lab.t.Helper()
+	m.await(fmt.Sprint("the cluster version is ", want, ", because of ", behind), func(s statusapi.Status) bool {
+		var named []string
+		for _, c := range s.Checks {
+			if c.Code == string(codes.VersionsMixed) {
+				named = regexp.MustCompile(`\bm\d\b`).FindAllString(c.Message, -1)
+			}
+		}
+		slices.Sort(named)
+		return s.Machines != nil && s.Machines.ClusterVersion == int(want) && slices.Equal(named, behind)
+	})
 }
 
 // TestReleasedMembersAreKept builds a cluster with the first version that had members, stops it for the upgrade, and lets a machine join.
+// Before that, an upgrade of one running machine is refused.
 func TestReleasedMembersAreKept(t *testing.T) {
 	l := longLab(t, 3)
 	m1, m2, m3 := l.m(1), l.m(2), l.m(3)
@@ -99,9 +127,19 @@ func TestReleasedMembersAreKept(t *testing.T) {
 	m2.useRelease(released.Fourth)
 	l.grow(2)
 	w := m2.write(m2.mount("data", "rbd"))
+	before := m2.pidOf("csi")
+	m2.install(l.programs)
+	if printed := m2.must("holdfastd", "restart"); !strings.Contains(printed, "too old") || m2.pidOf("csi") != before {
+		t.Errorf("the upgrade of a running machine was not refused:\n%s", printed)
+	}
+	l.continues("RBD", w, rbdPause)
+	m2.useRelease(released.Fourth)
 	w.stop()
 	m2.holdfast("volume", "umount", "data")
-	m1.holdfast("down", "--all")
+	m2.holdfast("down", "--force")
+	m2.install(l.programs)
+	m2.refused("too old", "up")
+	m1.holdfast("down", "--force")
 	var starts []*job
 	for _, m := range []*machine{m2, m1} {
 		m.install(l.programs)
@@ -113,6 +151,7 @@ func TestReleasedMembersAreKept(t *testing.T) {
 		}
 	}
 	m2.awaitSettled(2, 2, 0)
+	m2.awaitVersion(clusterversion.Current)
 	m3.join(m2.invite(), "--disk", m3.disk("2GiB"))
 	m3.raise()
 	m3.awaitSettled(3, 3, 1)

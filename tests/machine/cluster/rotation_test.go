@@ -23,7 +23,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
-	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
 const memberKey = "coordinator/member/tls.key"
@@ -256,29 +255,6 @@ func TestKeysOfAStolenMachineAreReplaced(t *testing.T) {
 	m1.await("the new monitor has the new key", func(s statusapi.Status) bool {
 		return roles(s, "mon") == 3 && len(s.Machines.Work) == 0 && !hasCheck(s, codes.MonDown)
 	})
-}
-
-func TestKeysAndEncryptionWaitForAnOlderMember(t *testing.T) {
-	l := longLab(t, 2)
-	m1, m2 := l.m(1), l.m(2)
-	m1.useRelease(released.Fourth)
-	m2.useRelease(released.Fourth)
-	l.grow(2)
-	upgrade := func(m *machine) {
-		m.holdfast("down", "--force")
-		m.must("sh", "-c", `rm "$0"/holdfast*`, m.bin)
-		m.up()
-		m.awaitSettled(2, 2, 0)
-	}
-	upgrade(m1)
-	m1.refused("m2 runs another version", "keys", "rotate", "--yes")
-	m1.refused("runs an older Holdfast", "network", "encrypt", "--yes", "--allow-pause")
-	m1.refused("m2 runs an older Holdfast", "share", "group", "add", "family")
-	upgrade(m2)
-	m1.holdfast("network", "encrypt", "--yes", "--allow-pause")
-	m2.holdfast("down", "--force")
-	m2.useRelease(released.Fourth)
-	m2.refused("a newer Holdfast", "up")
 }
 
 // rotationStage returns the stage in a machine's journal, or "".

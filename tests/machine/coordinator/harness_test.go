@@ -2,6 +2,7 @@
 package coordinator_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -29,6 +30,8 @@ type cluster struct {
 	extra   []string          // additional arguments for the members
 	running map[string]*member
 	network *network // the members' network; nil means the host's network
+
+	programs map[string]string // the directory of each member that does not run the current programs
 }
 
 const bin = "../../../bin"
@@ -135,7 +138,7 @@ func (c *cluster) process(name string) (*exec.Cmd, error) {
 	args := []string{
 		"coordinator", "--certs", c.certs(name), "--dir", c.data[name], "--address", c.address[name], "--members", strings.Join(members, ","),
 	}
-	args = append([]string{filepath.Join(bin, "holdfastd")}, append(args, c.extra...)...)
+	args = append([]string{filepath.Join(cmp.Or(c.programs[name], bin), "holdfastd")}, append(args, c.extra...)...)
 	args = append(c.network.within(name), args...)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log

@@ -2,73 +2,71 @@ package coordinator_test
 
 import (
 	"context"
-	"errors"
-	"os/exec"
-	"path/filepath"
-	"strings"
+	"fmt"
+	"os"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
 )
 
-// TestMixedCoordinators runs a released coordinator with two current ones. The harness fails the test if a member exits.
+// TestMixedCoordinators upgrades three released coordinators one at a time. The harness fails the test if a member exits.
 func TestMixedCoordinators(t *testing.T) {
 	tier.Long(t)
-	program := filepath.Join(released.ProgramsOf(t, released.Second), "holdfastd")
+	old := released.ProgramsOf(t, released.Latest)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	c := start(t, 3, nil)
-	client := c.client(c.open("admin"))
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatalf("%v\n%s", err, c.logs())
 		}
 	}
+	c.programs = map[string]string{"c1": old, "c2": old, "c3": old}
+	for _, name := range c.names {
+		c.end(name, syscall.SIGTERM)
+		must(os.RemoveAll(c.data[name]))
+	}
+	for _, name := range c.names {
+		c.run(name)
+	}
+	client := c.client(c.open("admin"))
 	must(set(ctx, client, "a", 1))
+	upgrade := func(name string) {
+		c.end(name, syscall.SIGTERM)
+		delete(c.programs, name)
+		c.run(name)
+	}
+	awaitVersion := func(want string) {
+		t.Helper()
+		must(wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+			got, _ := client.ClusterVersion(ctx) // a leader may be missing
+			return fmt.Sprint(got.Version, got.Behind) == want, nil
+		}))
+	}
+	upgrade("c1")
+	upgrade("c2")
 	c.end("c3", syscall.SIGTERM)
 	leader := c.leader(client, "c3") // before the released member can win the election
-	old := &member{t: t, name: "c3", start: func() (*exec.Cmd, error) {
-		cmd := exec.Command(program, "coordinator", "--certs", c.certs("c3"), "--dir", c.data["c3"], "--address", c.address["c3"])
-		return cmd, cmd.Start()
-	}}
-	must(old.begin())
-	c.running["c3"] = old
+	c.run("c3")
+	awaitVersion("5 [{coordinator c3 5}]")
 
 	// The released member gets the entries of a current leader, and is needed for the quorum.
 	follower := map[string]string{"c1": "c2", "c2": "c1"}[leader]
-	must(wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-		_, _, err := client.LocalRoster(ctx, c.address["c3"])
-		return errors.Is(err, fault.Unsupported), nil
-	}))
-	client = coordinatorapi.New(c.open("admin"), []string{c.address["c3"], c.address[follower], c.address[leader]})
-	defer client.Close()
-	roster := coordinatorapi.Roster{Revision: 1, Data: []byte(`{}`)}
-	if err := client.SetRoster(ctx, 0, roster, ""); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "coordinator c3") {
-		t.Fatalf("a roster with a released member: %v", err)
-	}
 	c.end(follower, syscall.SIGTERM)
 	must(set(ctx, client, "a", 2))
 	c.run(follower)
 
-	c.end("c3", syscall.SIGTERM)
-	c.run("c3")
-	must(wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
-		err := client.SetRoster(ctx, 0, roster, "")
-		if errors.Is(err, fault.Precondition) { // a member is still starting
-			return false, nil
-		}
-		return true, err
-	}))
+	upgrade("c3")
+	awaitVersion("6 []")
+	must(set(ctx, client, "b", 3))
 	values, err := get(ctx, client)
 	must(err)
-	if values["a"] != 2 {
+	if values["a"] != 2 || values["b"] != 3 {
 		t.Errorf("after the upgrade the policies are %v", values)
 	}
 }

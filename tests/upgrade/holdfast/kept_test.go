@@ -3,6 +3,7 @@ package holdfast
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-storage/holdfast/tests/upgrade/holdfast/released"
@@ -68,6 +69,11 @@ func testStored(t *testing.T, c *cluster) {
 	}
 	c.holdfast(now, "coordinator", "restore", backup, "--yes")
 	c.await(now, p.waits, "waits for approval again", func(p planned) bool { return p.Phase == "proposed" })
+
+	c.holdfast(now, "down")
+	if _, output, err := c.try(old, "up"); err == nil || !strings.Contains(output, "newer") {
+		t.Errorf("the released program has not refused the upgraded directory: %v\n%s", err, output)
+	}
 }
 
 // works checks that one version's programs can use the other version's daemons.

@@ -58,7 +58,7 @@ func (c *cluster) plan(v version) plans {
 	return plans{waits: waits.ID, paused: drain.ID}
 }
 
-// propose returns a plan that waits for approval. From the seventh release on, the command exits with 1, because the change was not confirmed.
+// propose returns a plan that waits for approval. From the seventh release on, the unconfirmed command exits with 1.
 func (c *cluster) propose(v version, args ...string) (p planned) {
 	c.t.Helper()
 	out, output, err := c.try(v, append(args, "-o", "json")...)

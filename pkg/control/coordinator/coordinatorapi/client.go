@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
@@ -120,6 +121,7 @@ func (c *Client) At(address string) (Member, error) {
 		var err error
 		conn, err = grpc.NewClient("passthrough:///"+address,
 			grpc.WithTransportCredentials(credentials.NewTLS(c.certs.Client(pki.GRPC, pki.Coordinator, ""))),
+			grpc.WithUserAgent(fmt.Sprintf(userAgentFormat, clusterversion.Current)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: Ping, Timeout: pingTimeout}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(16<<20), grpc.MaxCallSendMsgSize(16<<20)))
 		if err != nil {

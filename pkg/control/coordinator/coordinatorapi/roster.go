@@ -45,7 +45,7 @@ func (c *Client) LocalRoster(ctx context.Context, address string) (r Roster, lea
 }
 
 // SetRoster replaces the roster if the stored revision is expect, and returns fault.Aborted otherwise. r.Revision must be greater than
-// expect. The history records what, unless it is empty. It returns fault.Precondition if a coordinator may be too old to read a roster.
+// expect. The history records what, unless it is empty.
 //
 // Without a leader, SetRoster retries until ctx is done and returns fault.Unavailable; the roster may or may not have been stored. The
 // caller may repeat the call: if r is the stored roster, the call succeeds and changes nothing.

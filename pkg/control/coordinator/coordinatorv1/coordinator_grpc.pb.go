@@ -29,6 +29,7 @@ const (
 	Coordinator_Transfer_FullMethodName       = "/holdfast.coordinator.v1.Coordinator/Transfer"
 	Coordinator_Backup_FullMethodName         = "/holdfast.coordinator.v1.Coordinator/Backup"
 	Coordinator_Restore_FullMethodName        = "/holdfast.coordinator.v1.Coordinator/Restore"
+	Coordinator_RaiseVersion_FullMethodName   = "/holdfast.coordinator.v1.Coordinator/RaiseVersion"
 	Coordinator_ProposePlan_FullMethodName    = "/holdfast.coordinator.v1.Coordinator/ProposePlan"
 	Coordinator_PlanRebalance_FullMethodName  = "/holdfast.coordinator.v1.Coordinator/PlanRebalance"
 	Coordinator_PlanPool_FullMethodName       = "/holdfast.coordinator.v1.Coordinator/PlanPool"
@@ -68,6 +69,8 @@ type CoordinatorClient interface {
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Chunk], error)
 	// Restore replaces the state of all members.
 	Restore(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[Chunk, Status], error)
+	// RaiseVersion raises the cluster version, unless a coordinator or an agent holds it back.
+	RaiseVersion(ctx context.Context, in *RaiseVersionRequest, opts ...grpc.CallOption) (*ClusterVersion, error)
 	ProposePlan(ctx context.Context, in *ProposePlanRequest, opts ...grpc.CallOption) (*Plan, error)
 	// PlanRebalance proposes a plan that applies the requested OSD changes, if any, and balances the pools over the OSDs.
 	PlanRebalance(ctx context.Context, in *PlanRebalanceRequest, opts ...grpc.CallOption) (*Plan, error)
@@ -176,6 +179,16 @@ func (c *coordinatorClient) Restore(ctx context.Context, opts ...grpc.CallOption
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Coordinator_RestoreClient = grpc.ClientStreamingClient[Chunk, Status]
+
+func (c *coordinatorClient) RaiseVersion(ctx context.Context, in *RaiseVersionRequest, opts ...grpc.CallOption) (*ClusterVersion, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ClusterVersion)
+	err := c.cc.Invoke(ctx, Coordinator_RaiseVersion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
 
 func (c *coordinatorClient) ProposePlan(ctx context.Context, in *ProposePlanRequest, opts ...grpc.CallOption) (*Plan, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -412,6 +425,8 @@ type CoordinatorServer interface {
 	Backup(*BackupRequest, grpc.ServerStreamingServer[Chunk]) error
 	// Restore replaces the state of all members.
 	Restore(grpc.ClientStreamingServer[Chunk, Status]) error
+	// RaiseVersion raises the cluster version, unless a coordinator or an agent holds it back.
+	RaiseVersion(context.Context, *RaiseVersionRequest) (*ClusterVersion, error)
 	ProposePlan(context.Context, *ProposePlanRequest) (*Plan, error)
 	// PlanRebalance proposes a plan that applies the requested OSD changes, if any, and balances the pools over the OSDs.
 	PlanRebalance(context.Context, *PlanRebalanceRequest) (*Plan, error)
@@ -466,6 +481,9 @@ func (UnimplementedCoordinatorServer) Backup(*BackupRequest, grpc.ServerStreamin
 }
 func (UnimplementedCoordinatorServer) Restore(grpc.ClientStreamingServer[Chunk, Status]) error {
 	return status.Error(codes.Unimplemented, "method Restore not implemented")
+}
+func (UnimplementedCoordinatorServer) RaiseVersion(context.Context, *RaiseVersionRequest) (*ClusterVersion, error) {
+	return nil, status.Error(codes.Unimplemented, "method RaiseVersion not implemented")
 }
 func (UnimplementedCoordinatorServer) ProposePlan(context.Context, *ProposePlanRequest) (*Plan, error) {
 	return nil, status.Error(codes.Unimplemented, "method ProposePlan not implemented")
@@ -640,6 +658,24 @@ func _Coordinator_Restore_Handler(srv interface{}, stream grpc.ServerStream) err
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Coordinator_RestoreServer = grpc.ClientStreamingServer[Chunk, Status]
+
+func _Coordinator_RaiseVersion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RaiseVersionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoordinatorServer).RaiseVersion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Coordinator_RaiseVersion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoordinatorServer).RaiseVersion(ctx, req.(*RaiseVersionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _Coordinator_ProposePlan_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ProposePlanRequest)
@@ -1034,6 +1070,10 @@ var Coordinator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Transfer",
 			Handler:    _Coordinator_Transfer_Handler,
+		},
+		{
+			MethodName: "RaiseVersion",
+			Handler:    _Coordinator_RaiseVersion_Handler,
 		},
 		{
 			MethodName: "ProposePlan",

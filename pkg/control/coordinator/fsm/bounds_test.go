@@ -80,16 +80,16 @@ func TestABackupRestoresNoJoinTokens(t *testing.T) {
 
 // TestAProgramThatDoesNotKnowTheStateRefusesIt checks that the state records the command version that produced it.
 func TestAProgramThatDoesNotKnowTheStateRefusesIt(t *testing.T) {
-	if s := newDriver(t).s; s.Version != 5 || fsm.New().Version != 1 {
-		t.Errorf("version %d after commands of version 5, %d before any", s.Version, fsm.New().Version)
+	if s := newDriver(t).s; s.Version != 6 || fsm.New().Version != 1 {
+		t.Errorf("version %d after commands of version 6, %d before any", s.Version, fsm.New().Version)
 	}
 	later := newDriver(t).s
-	later.Version = 6
+	later.Version = 7
 	data, err := later.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := fsm.DecodeState(data); err == nil || !strings.Contains(err.Error(), "version 6") {
+	if _, err := fsm.DecodeState(data); err == nil || !strings.Contains(err.Error(), "version 7") {
 		t.Errorf("%v", err)
 	}
 }

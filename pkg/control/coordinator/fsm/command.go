@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
@@ -42,17 +43,23 @@ type Body interface {
 //
 // In version 4, only the cluster's policy can approve plans, and lease terms start at the current Unix time.
 //
-// Version 5 adds the roster. All other kinds mean the same as in version 4.
-const commandVersion = 5
+// Version 5 adds the roster, and version 6 the command that raises the version. All other kinds mean the same as in version 4.
+const commandVersion = int(clusterversion.Current)
 
-const (
-	// NewestVersion is the newest version of commands and states that this program reads.
-	NewestVersion = commandVersion
-	// BaseVersion is the newest version that a coordinator reads if it cannot report its version.
-	BaseVersion = 4
+// firstReleased is the version of a log without a roster, until the cluster version rises. Kubernetes replaces the coordinators one at a
+// time, so those of the first operators must be able to read the log meanwhile.
+const firstReleased = 4
 
-	rosterVersion = 5
-)
+// firstVersion returns the oldest version in which a kind has its current meaning. A change of a kind's rules must raise it.
+func firstVersion(kind Kind) int {
+	switch kind {
+	case "set-roster":
+		return 5
+	case "raise-version":
+		return 6
+	}
+	return firstReleased
+}
 
 // bodies maps each kind to a function that creates an empty body.
 var bodies = map[Kind]func() Body{
@@ -74,6 +81,8 @@ var bodies = map[Kind]func() Body{
 	"admit":       func() Body { return &Admit{} },
 	"join":        func() Body { return &Join{} },
 	"set-roster":  func() Body { return &SetRoster{} },
+
+	"raise-version": func() Body { return &RaiseVersion{} },
 }
 
 // ReportNode reports a node's inventory.
@@ -202,21 +211,24 @@ func (*Supersede) kind() Kind   { return "supersede" }
 func (*EndBegun) kind() Kind    { return "end-begun" }
 func (*ReportStep) kind() Kind  { return "report-step" }
 
-// NewCommand creates a command of the newest version. Use NewCompatibleCommand for a log that older coordinators may read.
+// RaiseVersion raises the cluster version to that of the command. The leader sends it once all members support that version.
+type RaiseVersion struct{}
+
+func (*RaiseVersion) kind() Kind { return "raise-version" }
+
+func (*RaiseVersion) apply(s *State, c Command) (any, error) {
+	s.recordEvent(c, "coordinators", "the cluster version is %d", c.Version)
+	return struct{}{}, nil
+}
+
+// NewCommand creates a command of the newest version.
 func NewCommand(who, key string, at time.Time, b Body) Command {
 	return Command{Version: commandVersion, Key: key, Who: who, At: at.UTC(), Kind: b.kind(), Body: b}
 }
 
-// NewCompatibleCommand creates a command of the oldest version in which the body has its current meaning.
-func NewCompatibleCommand(who, key string, at time.Time, b Body) Command {
-	return NewCommand(who, key, at, b).Compatible()
-}
-
-// Compatible returns the command in the oldest version that has the same meaning. A change of a kind's rules must raise that version here.
-func (c Command) Compatible() Command {
-	if _, roster := c.Body.(*SetRoster); !roster && c.Version == rosterVersion {
-		c.Version = BaseVersion
-	}
+// For returns the command in the version of the state to which it will be applied, so that all members can read it.
+func (c Command) For(s *State) Command {
+	c.Version = min(c.Version, max(s.Version, firstVersion(c.Kind)))
 	return c
 }
 
@@ -246,7 +258,7 @@ func Decode(data []byte) (Command, error) {
 		return Command{}, fault.New(fault.Unsupported, "command %q of version %d was written by a newer Holdfast: upgrade this coordinator",
 			c.Kind, c.Version)
 	}
-	if c.Version < 1 || !known || c.Kind == "set-roster" && c.Version < rosterVersion {
+	if c.Version < 1 || !known || firstVersion(c.Kind) > max(c.Version, firstReleased) {
 		return Command{}, fault.New(fault.Invalid, "command %q does not exist in version %d", c.Kind, c.Version)
 	}
 	c.Body = build()

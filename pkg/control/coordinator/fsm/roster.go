@@ -111,10 +111,11 @@ func (s *State) IsRevoked(key string) bool { return s.Roster.Revokes(key) }
 // Revokes reports whether the public key with this hash is revoked. A nil Roster revokes none.
 func (r *Roster) Revokes(key string) bool { return r != nil && slices.Contains(r.Revoked, key) }
 
-// KeepNewerRoster gives a state from a backup the current state's roster, unless the backup's roster is newer. An older roster would admit
-// removed machines and revoked keys again.
-func (s *State) KeepNewerRoster(current *State) {
+// KeepCurrent gives a state from a backup what must never go back: the current state's version and its roster, unless the backup's are
+// newer. An older roster would admit removed machines and revoked keys again.
+func (s *State) KeepCurrent(current *State) {
+	s.Version = max(s.Version, current.Version)
 	if current.Roster != nil && current.Roster.Revision >= s.rosterRevision() {
-		s.Roster, s.Version = current.Roster, max(s.Version, rosterVersion)
+		s.Roster = current.Roster
 	}
 }

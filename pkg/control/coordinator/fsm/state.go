@@ -20,8 +20,8 @@ import (
 
 // State is the replicated state. The zero value is not usable: call New.
 type State struct {
-	// Version is the highest version of any applied command. A program that does not support this version must not load the state, because
-	// it would drop the parts that it does not know.
+	// Version is the highest version of any applied command, and so the cluster version. A program that does not support it must not load
+	// the state, because it would drop the parts that it does not know.
 	Version int `json:"version"`
 	// Clock is the latest time of any command. It never goes back, even if a leader's clock does.
 	Clock time.Time `json:"clock"`

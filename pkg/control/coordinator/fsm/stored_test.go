@@ -121,6 +121,7 @@ func TestWriteALogOfThisVersion(t *testing.T) {
 	d.must(&fsm.SetRoster{Revision: 3, Roster: []byte(`{"a":"<"}`), Revoked: revoked, Gone: []storage.NodeID{"n2"}, What: "removed n2"})
 	d.do("minji", "", &fsm.SetRoster{Revision: 4, Roster: []byte(`{}`)})
 	d.must(&fsm.SetRoster{Expect: 3, Revision: 4, Roster: []byte(`{}`), Revoked: revoked})
+	d.must(&fsm.RaiseVersion{})
 	of := filepath.Join(dir, fmt.Sprintf("log-v%d.", fsm.NewCommand("", "", d.now, &fsm.Resume{}).Version))
 	if err := os.WriteFile(of+"jsonl", append(bytes.Join(d.log, []byte("\n")), '\n'), 0o600); err != nil {
 		t.Fatal(err)
@@ -133,8 +134,9 @@ func TestWriteALogOfThisVersion(t *testing.T) {
 
 func TestWhatALaterProgramWroteIsNotSkipped(t *testing.T) {
 	for line, text := range map[string]string{
-		`{"v":6,"kind":"approve","body":{}}`:           "upgrade",
-		`{"v":5,"kind":"launch","body":{}}`:            "upgrade",
+		`{"v":7,"kind":"approve","body":{}}`:           "upgrade",
+		`{"v":6,"kind":"launch","body":{}}`:            "upgrade",
+		`{"v":5,"kind":"raise-version","body":{}}`:     "does not exist",
 		`{"v":4,"kind":"set-roster","body":{}}`:        "does not exist",
 		`{"v":1,"kind":"launch","body":{}}`:            "does not exist",
 		`{"v":0,"kind":"approve","body":{}}`:           "does not exist",

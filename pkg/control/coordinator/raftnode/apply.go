@@ -28,9 +28,10 @@ func (e *NotLeader) Error() string {
 func (*NotLeader) Unwrap() error { return fault.Unavailable }
 
 // Apply appends a command to the log and returns its result. If the state machine refuses the command, the refusal is in the result, not in
-// the returned error. The log gets the oldest version of the command that has the same meaning, so that older members can read it.
+// the returned error. The log gets the command in the cluster version.
 func (n *Node) Apply(ctx context.Context, c fsm.Command) (fsm.Answer, error) {
-	data, err := c.Compatible().Encode()
+	n.View(func(s *fsm.State) { c = c.For(s) })
+	data, err := c.Encode()
 	if err != nil {
 		return fsm.Answer{}, err
 	}

@@ -145,7 +145,7 @@ func (n *Node) Restore(ctx context.Context, backup []byte, who string) error {
 	var term uint64
 	n.View(func(s *fsm.State) {
 		term = s.Term
-		state.KeepNewerRoster(s)
+		state.KeepCurrent(s)
 	})
 	state.Restored(time.Now().UTC(), who, term)
 	data, err := state.Encode()

@@ -305,6 +305,11 @@ type CephClusterStatus struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// +optional
 	FSID string `json:"fsid,omitempty"`
+	// ClusterVersion rises when all coordinators and agents have been upgraded, and never falls. Images with an older Holdfast are then
+	// refused.
+	//
+	// +optional
+	ClusterVersion int `json:"clusterVersion,omitempty"`
 	// Health is the severity of the most severe check: HEALTH_OK, HEALTH_WARN or HEALTH_ERR, or HEALTH_UNKNOWN if the monitors do not
 	// respond.
 	//

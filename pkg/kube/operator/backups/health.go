@@ -20,6 +20,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 )
 
+//holdfast:checks kubernetes
+
 // problem is one reason why a claim is less protected than its VolumeProtection specifies.
 type problem struct {
 	code            codes.Code

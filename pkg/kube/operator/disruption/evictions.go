@@ -31,10 +31,9 @@ type Budget struct {
 	api     client.Client
 	objects pods.Cluster
 
-	stored  *policyv1.PodDisruptionBudget
-	perNode []*policyv1.PodDisruptionBudget // earlier versions had one budget for each node
-	drains  map[string]pods.Disruption
-	pods    []corev1.Pod
+	stored *policyv1.PodDisruptionBudget
+	drains map[string]pods.Disruption
+	pods   []corev1.Pod
 	// Others has the cluster's remaining budgets, by name.
 	Others map[string]*policyv1.PodDisruptionBudget
 }
@@ -56,18 +55,13 @@ func ReadBudget(ctx context.Context, api client.Client, objects pods.Cluster) (*
 		return nil, fmt.Errorf("list the PodDisruptionBudgets for node drains: %w", err)
 	}
 	for i := range budgets.Items {
-		one := &budgets.Items[i]
-		switch node := one.Annotations[pods.AnnotationNode]; {
-		case one.Name == objects.StorageBudget(nil, 0).Name:
+		if one := &budgets.Items[i]; one.Name == objects.StorageBudget(nil, 0).Name {
 			b.stored = one
-		case node != "":
-			b.perNode, b.drains[node] = append(b.perNode, one), pods.HostDisruption(one)
-		default:
+		} else {
 			b.Others[one.Name] = one
 		}
 	}
 	if b.stored != nil {
-		clear(b.drains)
 		_ = json.Unmarshal([]byte(b.stored.Annotations[annotationDrains]), &b.drains) // without it, each drain waits for its turn again
 	}
 	var list corev1.PodList
@@ -126,11 +120,6 @@ func (b *Budget) Write(ctx context.Context, hosts []BudgetHost, allowsOne bool) 
 	if err := b.store(ctx, wanted, options); err != nil {
 		return fmt.Errorf("update the PodDisruptionBudget %s: %w", wanted.Name, err)
 	}
-	for _, old := range b.perNode { // last, so that no pod is without a budget
-		if err := b.api.Delete(ctx, old); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("remove the PodDisruptionBudget %s: %w", old.Name, err)
-		}
-	}
 	return nil
 }
 
@@ -150,9 +139,13 @@ func (b *Budget) store(ctx context.Context, wanted *policyv1.PodDisruptionBudget
 
 // Close forbids all evictions except on the forced nodes, without Ceph's help. It reports whether that has closed an open node.
 func (b *Budget) Close(ctx context.Context, forced []string) (hasClosed bool, err error) {
-	if b.stored == nil && b.perNode == nil { // a cluster that has never had a quorum has nothing to protect
+	if b.stored == nil { // a cluster that has never had a quorum has nothing to protect
 		return false, nil
 	}
+	return b.guardAllBut(ctx, forced)
+}
+
+func (b *Budget) guardAllBut(ctx context.Context, forced []string) (hasClosed bool, err error) {
 	daemons := map[string][]string{}
 	for node := range b.drains {
 		daemons[node] = nil
@@ -177,8 +170,12 @@ func WithdrawSpare(ctx context.Context, api client.Client, objects pods.Cluster)
 	if err != nil {
 		return err
 	}
-	_, err = b.Close(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(b.drains)), func(node string) bool { return !b.drains[node].Open }))
+	_, err = b.Close(ctx, b.openNodes())
 	return err
+}
+
+func (b *Budget) openNodes() []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(b.drains)), func(node string) bool { return !b.drains[node].Open })
 }
 
 // HasDaemons reports whether a node runs an OSD or a monitor.

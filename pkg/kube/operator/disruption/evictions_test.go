@@ -1,7 +1,6 @@
 package disruption
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -10,6 +9,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -104,12 +104,16 @@ func TestANodeIsNotOpenedAfterAnUnseenEviction(t *testing.T) {
 func TestADrainOfAnEarlierVersionContinues(t *testing.T) {
 	b := newBed(t)
 	drain := pods.Disruption{Open: true, Since: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	b.must(errors.Join(b.api.Create(t.Context(), b.objects.Host("a", []string{"osd.0"}, drain)),
-		b.api.Create(t.Context(), b.objects.Host("b", []string{"osd.1"}, pods.Disruption{}))))
-	old, list := b.read(), hosts("")
-	list[0].Disruption = old.DrainOf("a")
-	b.must(old.Write(t.Context(), list, true))
-	b.expect("2 of [osd.1 osd.2]")
+	for node, most := range map[string]intstr.IntOrString{"a": intstr.FromString("100%"), "b": intstr.FromInt32(0)} {
+		old := b.objects.StorageBudget(nil, 0)
+		old.Name, old.Spec.MinAvailable, old.Spec.MaxUnavailable = "ceph-host-"+node, nil, &most
+		old.Annotations = map[string]string{pods.AnnotationNode: node, "holdfast.io/drained-since": "2026-01-01T00:00:00Z"}
+		b.must(b.api.Create(t.Context(), old))
+	}
+	for range 2 {
+		b.must(MergeNodeBudgets(t.Context(), b.api, b.objects))
+		b.expect("2 of [osd.1 osd.2]")
+	}
 	if now := b.read().DrainOf("a"); now != drain {
 		t.Errorf("got %+v", now)
 	}

@@ -131,9 +131,8 @@ func (c *Controller) serve(ctx context.Context, fsid string) {
 	s.mirrors = mirror.New(mirror.Config{
 		Keys: keys{c}, Open: func(context.Context) (mirror.Controller, error) { return s.drivers, nil }, Place: s.place, IsKubernetes: true,
 		Pods: pods{s}, FSID: fsid, Machine: "Kubernetes", Connect: s.connect, Ready: func() bool { return true },
-		RequireSupport: func(context.Context) error { return nil },
-		Schedule:       func(storage.Driver, string) retention.Rule { return retention.Rule{} },
-		Command:        func(words ...string) string { return "holdfast " + shell.Join(words...) }, Now: time.Now, Log: c.Log,
+		Schedule: func(storage.Driver, string) retention.Rule { return retention.Rule{} },
+		Command:  func(words ...string) string { return "holdfast " + shell.Join(words...) }, Now: time.Now, Log: c.Log,
 	})
 	s.commands = s.mirrors.Commands()
 	var running sync.WaitGroup

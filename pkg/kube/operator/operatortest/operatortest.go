@@ -50,7 +50,6 @@ func NewClient(t *testing.T, objects ...client.Object) client.WithWatch {
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: Name.Namespace, Name: Name.Name, UID: "1"}}
 	cluster.Spec.Mon.Count, cluster.Spec.Mgr.Count = 3, 1
 	return fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(cluster, &v1alpha1.CephBlockPool{}).
-		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
 		WithIndex(&corev1.Event{}, "type", func(o client.Object) []string { return []string{o.(*corev1.Event).Type} }).
 		WithObjects(append(objects, cluster)...).Build()
 }

@@ -9,53 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Annotations of the budgets of hosts.
-const (
-	// AnnotationSince records when eviction of the host's daemons was last allowed.
-	AnnotationSince = "holdfast.io/drained-since"
-	// AnnotationStopped records when a drain stopped the host's OSDs.
-	AnnotationStopped = "holdfast.io/stopped-since"
-)
-
-// HostBudget returns the name of the budget for the daemons that store data on a node. The operator replaces these by StorageBudget.
-func HostBudget(cluster, node string) string { return cluster + "-host-" + NodeKey(node) }
-
 // Disruption is the eviction state of a host.
 type Disruption struct {
 	Open           bool
 	Since, Stopped time.Time // see the fields of the same names in decide.Host
-}
-
-// Host returns the budget that allows evicting either all or none of a host's daemons (such as "osd.1"). The budget selects the same pods
-// in both cases.
-func (c Cluster) Host(node string, daemons []string, d Disruption) *policyv1.PodDisruptionBudget {
-	b := c.budget(HostBudget(c.Name, node), daemons, *Most(d.Open))
-	// A pod that is not ready may still be needed: its probe may be late, or the quorum lost for a few seconds.
-	b.Spec.UnhealthyPodEvictionPolicy = new(policyv1.IfHealthyBudget)
-	b.Annotations = map[string]string{AnnotationNode: node}
-	for name, at := range map[string]time.Time{AnnotationSince: d.Since, AnnotationStopped: d.Stopped} {
-		if !at.IsZero() {
-			b.Annotations[name] = at.UTC().Format(time.RFC3339)
-		}
-	}
-	return b
-}
-
-// Most returns how many of a host's daemons may be evicted at once: all if open is true, and otherwise none.
-func Most(open bool) *intstr.IntOrString {
-	if open {
-		return new(intstr.FromString("100%"))
-	}
-	return new(intstr.FromInt32(0))
-}
-
-// HostDisruption reads the budget of a host.
-func HostDisruption(b *policyv1.PodDisruptionBudget) Disruption {
-	since, _ := time.Parse(time.RFC3339, b.Annotations[AnnotationSince]) // an unparsable time counts as unset
-	stopped, _ := time.Parse(time.RFC3339, b.Annotations[AnnotationStopped])
-	return Disruption{
-		Open: b.Spec.MaxUnavailable != nil && *b.Spec.MaxUnavailable != intstr.FromInt32(0), Since: since, Stopped: stopped,
-	}
 }
 
 // StorageBudget returns the budget of the given OSDs and monitors, of which spare may be unavailable. It uses minAvailable, because

@@ -4,7 +4,6 @@ package pods
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
@@ -108,7 +108,12 @@ func ParseMap(m *corev1.ConfigMap) (daemon.Cluster, error) {
 // Map returns the ConfigMap with the monitor list, which daemons read at startup. Like the identity it outlives the CephCluster, because
 // the monitors' stores are bound to their nodes and addresses.
 func (c Cluster) Map(described daemon.Cluster) (*corev1.ConfigMap, error) {
-	text, err := json.Marshal(described)
+	return c.NextMap(&corev1.ConfigMap{}, described)
+}
+
+// NextMap is Map for the replacement of a stored list.
+func (c Cluster) NextMap(stored *corev1.ConfigMap, described daemon.Cluster) (*corev1.ConfigMap, error) {
+	text, err := document.Rewrite([]byte(stored.Data[clusterFile]), described)
 	if err != nil {
 		return nil, err
 	}

@@ -120,7 +120,7 @@ func TestLongNodeNamesFitLabelsAndNames(t *testing.T) {
 	for _, node := range []string{short + "1", short + "2", short[:51] + "." + short, strings.Repeat(short+".", 3) + short[:61]} {
 		keys[NodeKey(node)] = true
 		problems := slices.Concat(content.IsLabelValue(NodeKey(node)), content.IsDNS1123Subdomain(c.Agent(node, Selection{}, nil).Name),
-			content.IsDNS1123Subdomain(c.Rescue(node, nil).Name), content.IsDNS1123Subdomain(HostBudget(c.Name, node)),
+			content.IsDNS1123Subdomain(c.Rescue(node, nil).Name),
 			content.IsDNS1123Subdomain(c.Certificate(pki.Identity{Role: pki.Agent, Name: node}).Name))
 		for _, pod := range podsOf(c, node) {
 			for _, value := range pod.Labels {

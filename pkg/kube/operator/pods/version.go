@@ -16,11 +16,12 @@ const versionProbeScript = `if ! command -v holdfastd > /dev/null; then
   echo "the image has no holdfastd, which starts the daemons: use an image of Holdfast (make image CEPH=RELEASE)" > "$1"
   exit 1
 fi
-ceph-mon --version > "$1"`
+ceph-mon --version > "$1" || exit
+holdfastd cluster-version >> "$1" 2> /dev/null || true`
 
-// VersionProbe returns a probe that reports the version of Ceph in the cluster's image, as the termination message of its pod's init
-// container. It mounts nothing, and fails in an image without holdfastd. It is a Deployment because the operator may create no other
-// pods.
+// VersionProbe returns a probe that reports the versions of Ceph and Holdfast in the cluster's image, as the termination message of its
+// pod's init container. It mounts nothing, and fails in an image without holdfastd. It is a Deployment because the operator may create no
+// other pods.
 func (c Cluster) VersionProbe() *appsv1.Deployment {
 	labels := map[string]string{"app.kubernetes.io/part-of": "holdfast", "holdfast.io/version-of": c.Name}
 	container := func(name string, command ...string) []corev1.Container {

@@ -30,6 +30,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
 )
 
+//holdfast:checks kubernetes
+
 // savedKeyPrefix and an OSD's UUID are a key in the monitors' store. It shows that these monitors have known the OSD, so its absence from
 // their map means that it was removed, and not that they were restored from an older store.
 const savedKeyPrefix = "holdfast-saved-luks/"

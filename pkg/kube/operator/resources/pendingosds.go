@@ -19,6 +19,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
+//holdfast:checks kubernetes
+
 // Both limits count from the last time that an OSD was added, started or stopped.
 const (
 	// nodeReportTimeout is how long a new cluster waits for its slowest node or claim. The node may still be pulling the image.

@@ -15,6 +15,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 )
 
+//holdfast:checks kubernetes
+
 // FewCopiesChecks returns a check for each pool whose plan for more copies is waiting for approval.
 func FewCopiesChecks(ctx context.Context, api client.Reader, namespace string) (checks []health.Check, err error) {
 	var blocks v1alpha1.CephBlockPoolList

@@ -24,6 +24,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/share"
 )
 
+//holdfast:checks kubernetes
+
 // problemError has a reason for the Ready condition.
 type problemError struct{ reason, message string }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -154,10 +153,6 @@ func (s *uiSources) readNodes(ctx context.Context) ([]agentapi.Node, error) {
 		func(ctx context.Context, leader coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListReportsResponse, error) {
 			return leader.Reports.ListReports(ctx, &v1.ListReportsRequest{}, o...)
 		})
-	if errors.Is(err, fault.Unsupported) {
-		err = fault.New(fault.Unsupported, "the coordinators are too old to collect the nodes' reports: "+
-			"wait for their upgrade, or set a newer spec.cephVersion.image")
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,6 @@ type Controller struct {
 
 	Restarts restartLog
 	Images   imageHolds
-	Requests requestLedger
 	applied  applyCache
 }
 

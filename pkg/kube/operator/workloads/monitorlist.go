@@ -83,7 +83,7 @@ func (l MonitorList) UpdateList(ctx context.Context, objects pods.Cluster, chang
 		return described, fault.New(fault.Precondition, "the ConfigMap %s belongs to the cluster %s", now.Name, described.FSID)
 	}
 	change(&described)
-	wanted, err := objects.Map(described)
+	wanted, err := objects.NextMap(&now, described)
 	if err != nil {
 		return described, fmt.Errorf("write the monitors' addresses: %w", err)
 	}

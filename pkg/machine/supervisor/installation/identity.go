@@ -12,6 +12,7 @@ import (
 	"uuid"
 
 	"github.com/holdfast-storage/holdfast/csi/luks"
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -29,7 +30,7 @@ func NewClusterStateBeside(o Options, existing int) (*State, error) {
 		return nil, err
 	}
 	s := &State{Address: o.CephAddr, NodeName: NodeName(), OSDSize: o.OSDSize}
-	s.Kind, s.Version, s.FSID = config.IdentityKind, stateVersion, uuid.NewV4().String()
+	s.Kind, s.Version, s.FSID = config.IdentityKind, int(clusterversion.Current), uuid.NewV4().String()
 	s.CSI, s.Listen, s.Encrypted = *o.CSI, o.Listen, o.EncryptNetwork == nil || *o.EncryptNetwork
 	s.chooseAgent(o.Agent)
 	count := o.OSDs

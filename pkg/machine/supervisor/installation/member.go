@@ -8,8 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 )
 
-// MemberStateVersion is the version of a member's cluster.json. Older programs refuse it, because they would configure the machine as if
-// it were alone.
+// MemberStateVersion is the version of the cluster.json of a machine that has joined. Its roster has the cluster version.
 const MemberStateVersion = 3
 
 // MemberDir is the directory of the supervisor's certificate. All certificates of a member have the key in that directory, so that

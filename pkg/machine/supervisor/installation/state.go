@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -130,8 +131,6 @@ type OSDState struct {
 	HasStarted bool `json:"has_started,omitempty"`
 }
 
-const stateVersion = 1
-
 // LoadState reads cluster.json. It returns fault.NotFound if the file does not exist, and fault.Invalid if the file was not written by
 // Holdfast or was written by a later version.
 func LoadState(dir string) (*State, error) {
@@ -140,16 +139,10 @@ func LoadState(dir string) (*State, error) {
 		return nil, err
 	}
 	path := config.StateFile(dir)
-	supported := stateVersion
-	if id.Client != "" {
-		supported = ClientStateVersion
-	} else if id.Member != "" {
-		supported = MemberStateVersion
-	}
-	if id.Version > supported {
+	if id.Version > int(clusterversion.Current) {
 		return nil, fault.New(fault.Invalid,
 			"%s was written by a newer holdfast (format version %d, this program supports %d): use the newer holdfast",
-			path, id.Version, supported)
+			path, id.Version, clusterversion.Current)
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -167,11 +160,7 @@ func (s *State) Save(dir string) error {
 	if s.Replaced {
 		return fault.New(fault.Unavailable, "the supervisor is restarting: try again")
 	}
-	data, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode cluster state: %w", err)
-	}
-	return durable.WriteFile(config.StateFile(dir), append(data, '\n'), 0o644)
+	return document.RewriteFile(config.StateFile(dir), s, 0o644)
 }
 
 // EncryptsNetwork reports whether the daemons of a single machine use Ceph's secure mode now. On loopback, that would only cost speed.

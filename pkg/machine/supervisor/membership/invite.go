@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
@@ -37,6 +38,8 @@ type joinRequest struct {
 	Machine roster.Machine `json:"machine"`
 	Named   bool           `json:"named,omitempty"` // the user has chosen the machine's name
 	OSDs    []string       `json:"osds,omitempty"`  // the UUIDs of the OSDs on the machine's disks
+	// ClusterVersion is the newest one that the machine supports. The oldest version sends none.
+	ClusterVersion clusterversion.Version `json:"cluster_version,omitempty"`
 }
 
 // joinOffer describes the cluster to a machine that may join it. A check does not use up the token.
@@ -48,7 +51,7 @@ type joinOffer struct {
 	Listening map[string][]string `json:"listening"`
 	// Unreachable lists the new machine's ports that the server could not reach.
 	Unreachable []int `json:"unreachable,omitempty"`
-	// OSDs lists the cluster's OSDs if the request has any. It is nil if the server's version cannot take a machine back.
+	// OSDs lists the cluster's OSDs if the request has any.
 	OSDs members.Placement `json:"osds"`
 	// Returns names the member that the machine was before it was reinstalled.
 	Returns string `json:"returns,omitempty"`

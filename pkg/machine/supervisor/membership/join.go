@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
@@ -143,7 +144,7 @@ func (j *Joiner) requestOffer(ctx context.Context, o *installation.Options) (off
 	for _, found := range j.found {
 		j.request.OSDs = append(j.request.OSDs, found.UUID)
 	}
-	j.request.Named = o.Join.Name != ""
+	j.request.Named, j.request.ClusterVersion = o.Join.Name != "", clusterversion.Current
 	if offer, err = callCheck.Call(ctx, j.http, j.request); err != nil {
 		return offer, err
 	}

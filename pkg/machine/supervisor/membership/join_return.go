@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -29,6 +30,10 @@ func decideAdmission(ctx context.Context, r *roster.Roster, connect mounts.Conne
 	a = admission{request: request, placement: members.Placement{}}
 	if _, err := r.CheckInvitation(storage.NewSecret(request.Secret), request.Machine.Key, time.Now()); err != nil {
 		return a, err
+	}
+	if request.ClusterVersion < clusterversion.Current {
+		return a, fault.New(fault.Precondition, "this machine runs an older Holdfast than the one that created the token, and nothing was "+
+			"changed: upgrade it, and repeat the command with the same token")
 	}
 	if len(request.OSDs) > 0 {
 		if a.placement, err = readPlacement(ctx, connect); err != nil {
@@ -109,9 +114,6 @@ func returningOSDs(
 			return nil, nil, fault.New(fault.Precondition, "%s contains osd.%d of machine %s in this cluster, and nothing was changed. If this "+
 				"machine was %[3]s, join with --name %s. If only the disk was moved, join without it, and run `holdfast osd adopt`",
 				o.Name(), placed.ID, placed.Machine, shell.Quote(placed.Machine))
-		case offer.OSDs == nil:
-			return nil, nil, fault.New(fault.Precondition, "%s contains an OSD of this cluster, and nothing was changed. To take it back, upgrade "+
-				"Holdfast on the machine that created the token", o.Name())
 		}
 	}
 	return returning, others, nil

@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
+//holdfast:checks one-machine members
+
 // IsNamed reports whether one of the daemons has the name.
 func IsNamed(refs []config.Ref, name string) bool {
 	return slices.ContainsFunc(refs, func(r config.Ref) bool { return r.Name() == name })

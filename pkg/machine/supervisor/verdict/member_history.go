@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 )
 
+//holdfast:checks members
+
 // holdChecks reports the OSDs that are kept stopped. A comparison that is still in progress is not a problem.
 func (f Facts) holdChecks() (list []health.Check) {
 	for _, id := range slices.Sorted(maps.Keys(f.Holds)) {

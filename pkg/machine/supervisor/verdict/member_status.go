@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
+//holdfast:checks members
+
 // IsAbsent reports whether a machine is missing from the cluster.
 func IsAbsent(m statusapi.Machine) bool {
 	return m.State == statusapi.MachineDown || m.State == statusapi.MachineRefusing || m.State == statusapi.MachineMaintenance

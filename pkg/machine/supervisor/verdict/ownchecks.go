@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
+//holdfast:checks one-machine members
+
 // Observation is a snapshot of Ceph, with the state of this machine at that time.
 type Observation struct {
 	admin.Snapshot

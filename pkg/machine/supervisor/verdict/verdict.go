@@ -24,6 +24,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
+//holdfast:checks one-machine members
+
 // LostAddressAction tells the user how to continue without the cluster's address.
 func (f Facts) LostAddressAction() string {
 	return fmt.Sprintf("give the machine that address again, or move the cluster: run `%s`, then `%s`",
@@ -199,6 +201,7 @@ type Facts struct {
 	Rotation       []health.Check
 	Network        []health.Check
 	Unfinalized    []health.Check
+	Versions       []health.Check
 	Backups        []health.Check
 	Mirrors        []health.Check
 	Shares         []health.Check
@@ -242,7 +245,8 @@ func (f Facts) MachineChecks() (list []health.Check) {
 	} else if f.State == statusapi.StateStarting && f.Client == nil && !f.Observed.At.IsZero() && len(f.Observed.OSDMap.Pools) == 0 {
 		add(codes.DataUnknown, health.Warn, "wait until the startup has finished", "the cluster has no pools for a test write yet")
 	}
-	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.Unfinalized, f.deadDiskChecks(), f.holdChecks(), f.filesystemChecks())
+	list = slices.Concat(list, f.memberChecks(), f.upgradeChecks(), f.Unfinalized, f.Versions, f.deadDiskChecks(), f.holdChecks(),
+		f.filesystemChecks())
 	for _, d := range f.Daemons {
 		switch {
 		case f.hasDeadDisk(d.Name): // the restarts are only a consequence of the dead disk

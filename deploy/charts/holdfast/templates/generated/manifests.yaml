@@ -5724,6 +5724,11 @@ spec:
                   type: object
                 type: array
                 x-kubernetes-list-type: atomic
+              clusterVersion:
+                description: |-
+                  ClusterVersion rises when all coordinators and agents have been upgraded, and never falls. Images with an older Holdfast are then
+                  refused.
+                type: integer
               conditions:
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
