@@ -37,15 +37,13 @@ func Encode[T any](value T, unknown Unknown) ([]byte, error) {
 	if err != nil || unknown == "" {
 		return data, err //nolint:wrapcheck // the caller names the document
 	}
-	var before T
-	if err := json.Unmarshal([]byte(unknown), &before); err != nil {
-		return nil, fmt.Errorf("read the stored document: %w", err)
-	}
-	known, err := json.Marshal(before)
-	if err != nil {
-		return nil, fmt.Errorf("encode the stored document: %w", err)
-	}
-	return merge([]byte(unknown), known, data)
+	return merge([]byte(unknown), data, func(document []byte) ([]byte, error) {
+		var known T
+		if err := json.Unmarshal(document, &known); err != nil {
+			return nil, fmt.Errorf("read the stored document: %w", err)
+		}
+		return json.Marshal(known) //nolint:wrapcheck // the caller names the document
+	})
 }
 
 // Rewrite encodes the value that replaces a stored document. A missing or damaged document has no fields to keep.

@@ -35,6 +35,7 @@ func TestRewriteKeepsUnknownFields(t *testing.T) {
 		"a cleared field":  {`{"flag":true,"new":18446744073709551615}`, sample{}, `{"new":18446744073709551615}`},
 		"nested":           {`{"options":{"size":1,"new":[1]}}`, sample{Options: item{Size: 2}}, `{"options":{"new":[1],"size":2}}`},
 		"an omitted owner": {`{"options":{"new":1}}`, sample{Flag: true}, `{"flag":true,"options":{"new":1}}`},
+		"an emptied owner": {`{"options":{"size":1,"new":1}}`, sample{}, `{"options":{"new":1}}`},
 		"a filled owner":   {`{"options":{"new":1}}`, sample{Options: item{Size: 2}}, `{"options":{"new":1,"size":2}}`},
 		"a map": {
 			`{"by_name":{"a":{"new":1},"b":{"new":2}}}`, sample{ByName: map[string]item{"b": {Size: 1}, "c": {}}},

@@ -10,8 +10,18 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
-// merge adds to next the fields that stored has and known lacks. known is the stored document as this program encodes it.
-func merge(stored, known, next []byte) ([]byte, error) {
+// merger adds unknown fields to a document in place.
+type merger struct {
+	// keepsMeaning reports whether this program still reads the same value from the document.
+	keepsMeaning func() bool
+}
+
+// merge adds to next the fields of stored that reduce drops. reduce returns a document as this program would write it.
+func merge(stored, next []byte, reduce func([]byte) ([]byte, error)) ([]byte, error) {
+	known, err := reduce(stored)
+	if err != nil {
+		return nil, err
+	}
 	var trees [3]any
 	for i, data := range [][]byte{stored, known, next} {
 		decoder := json.NewDecoder(bytes.NewReader(data))
@@ -20,43 +30,66 @@ func merge(stored, known, next []byte) ([]byte, error) {
 			return nil, fmt.Errorf("compare with the stored document: %w", err)
 		}
 	}
-	if err := keep(trees[0], trees[1], trees[2]); err != nil {
+	m := merger{func() bool {
+		data, _ := json.Marshal(trees[2]) //nolint:errchkjson // it was decoded from JSON
+		now, err := reduce(data)
+		return err == nil && bytes.Equal(now, next)
+	}}
+	if err := m.keep(trees[0], trees[1], trees[2]); err != nil {
 		return nil, err
 	}
 	return json.Marshal(trees[2]) //nolint:wrapcheck // it was decoded from JSON
 }
 
-// keep changes next in place.
-func keep(stored, known, next any) error {
+func (m merger) keep(stored, known, next any) error {
 	switch next := next.(type) {
 	case map[string]any:
 		stored, _ := stored.(map[string]any)
 		known, _ := known.(map[string]any)
-		return keepFields(stored, known, next)
+		return m.keepFields(stored, known, next)
 	case []any:
 		stored, _ := stored.([]any)
 		if known, _ := known.([]any); len(known) == len(stored) {
-			return keepElements(stored, known, next)
+			return m.keepElements(stored, known, next)
 		}
 	}
 	return nil
 }
 
-func keepFields(stored, known, next map[string]any) error {
+func (m merger) keepFields(stored, known, next map[string]any) error {
 	for name, value := range stored {
-		_, isKnown := known[name]
-		if now, exists := next[name]; exists {
-			if err := keep(value, known[name], now); err != nil {
-				return err
-			}
-		} else if !isKnown {
+		before, isKnown := known[name]
+		now, exists := next[name]
+		var err error
+		switch {
+		case exists:
+			err = m.keep(value, before, now)
+		case !isKnown:
 			next[name] = value
+		case !reflect.DeepEqual(value, before):
+			err = m.keepOmitted(value, before, next, name)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func keepElements(stored, known, next []any) error {
+// keepOmitted keeps the unknown fields of an object that is only omitted because its known fields are empty. A deleted one stays deleted.
+func (m merger) keepOmitted(stored, known any, parent map[string]any, name string) (err error) {
+	rest := map[string]any{}
+	parent[name] = rest
+	if m.keepsMeaning() {
+		err = m.keep(stored, known, rest)
+	}
+	if len(rest) == 0 {
+		delete(parent, name)
+	}
+	return err
+}
+
+func (m merger) keepElements(stored, known, next []any) error {
 	for i, before := range known {
 		if reflect.DeepEqual(stored[i], before) {
 			continue
@@ -68,7 +101,7 @@ func keepElements(stored, known, next []any) error {
 		})
 		switch {
 		case at >= 0:
-			if err := keep(stored[i], before, next[at]); err != nil {
+			if err := m.keep(stored[i], before, next[at]); err != nil {
 				return err
 			}
 		case !isNamed && len(next) > 0:

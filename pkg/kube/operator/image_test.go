@@ -262,7 +262,10 @@ func TestImageWithAnOlderHoldfastIsRefusedOnceTheVersionHasRisen(t *testing.T) {
 		report    string
 		cluster   clusterversion.Version
 		isRefused bool
-	}{{ceph, 0, false}, {ceph, 5, false}, {ceph, 6, true}, {ceph + "cluster version 6\n", 6, false}} {
+	}{
+		{ceph, 0, false}, {ceph, 5, false}, {ceph, 6, true},
+		{ceph + "cluster version 6\n", 6, false}, {ceph + "cluster version 4\n", 0, true},
+	} {
 		c, cluster := runningCluster(t, "20.2.4")
 		versions, err := parseImageVersions(k.report)
 		noError(t, err)

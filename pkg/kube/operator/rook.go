@@ -23,8 +23,8 @@ import (
 func newRookSwap(c *clusterReconciler) *swap.Controller {
 	return &swap.Controller{
 		Client: c.Client, Dialer: c.Dialer, Runner: c.Runner, Log: c.Log, Jobs: &c.jobs, Observer: c.observer, Workloads: c.workloads,
-		Problems: c.problems, Certificates: c.certificates, Objects: c.objects, CephVersion: cephVersionBy(c.probeImage), DevicesOf: c.devicesOf,
-		EditClusterMap: c.editClusterMap,
+		Problems: c.problems, Certificates: c.certificates, Objects: c.objects, CephVersion: cephVersionBy(c.probeImage),
+		DevicesOf: c.devicesOf, EditClusterMap: c.editClusterMap,
 		Gateways: func(
 			ctx context.Context, reached ceph.Cluster, objects pods.Cluster, id identity.Identity, store *v1alpha1.CephObjectStore,
 		) (workloads.Gateways, error) {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/filelock"
 )
@@ -64,13 +64,7 @@ func readJSON(path string, value any) error {
 	return nil
 }
 
-func writeJSON(path string, value any) error {
-	text, err := json.MarshalIndent(value, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode %s: %w", path, err)
-	}
-	return durable.WriteFile(path, append(text, '\n'), 0o600)
-}
+func writeJSON[T any](path string, value T) error { return document.RewriteFile(path, value, 0o600) }
 
 func removeFiles(paths ...string) error {
 	for _, path := range paths {

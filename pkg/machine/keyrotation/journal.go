@@ -27,7 +27,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
@@ -108,13 +108,7 @@ func (j Journal) check() error {
 	return nil
 }
 
-func (j Journal) write(dir string) error {
-	data, err := json.Marshal(j)
-	if err != nil {
-		return fmt.Errorf("encode the journal of the key rotation: %w", err)
-	}
-	return durable.WriteFile(journalPath(dir), data, 0o600)
-}
+func (j Journal) write(dir string) error { return document.RewriteFile(journalPath(dir), j, 0o600) }
 
 // isOpen reports whether the rotation has started and has not finished.
 func (j Journal) isOpen() bool { return j.ID != "" && j.Stage != Finished }

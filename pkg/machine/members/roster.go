@@ -37,6 +37,10 @@ func (s *Member) Adopt(r *roster.Roster) error {
 			return err
 		}
 	}
+	if own := s.Roster().ClusterVersion(); own > r.ClusterVersion() { // a machine that has missed the rise was rescued
+		r = r.Clone()
+		r.RaiseVersion(own)
+	}
 	if err := WriteRoster(s.Dir, r); err != nil {
 		return err
 	}

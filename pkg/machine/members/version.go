@@ -99,7 +99,7 @@ func CheckRunningVersion(ctx context.Context, dir, certs, name string) error {
 }
 
 func tooOldError(machine string) error {
-	return fault.New(fault.Precondition, "machine %s runs a Holdfast that is too old to run beside this one, and nothing was changed. On "+
+	return fault.New(fault.Precondition, "machine %s runs a Holdfast that is too old to run beside this one. On "+
 		"each machine, unmount the volumes and run `holdfast down`. Then install this version on all, and run `holdfast up` on each",
 		machine)
 }

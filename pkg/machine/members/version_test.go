@@ -37,6 +37,11 @@ func TestClusterVersionWaitsForAllMachines(t *testing.T) {
 	require("6 []", true)
 	report("m3", Support{BackupFormat: 4})
 	require("6 []", true)
+	behind := w.member.Roster().Clone()
+	behind.Format, behind.Rescues = 1, 1
+	if err := w.member.Adopt(behind); err != nil {
+		t.Fatal(err)
+	}
 	if stored, err := ReadRoster(w.member.Dir); err != nil || stored.Format != int(clusterversion.Current) {
 		t.Errorf("the stored roster is %+v, %v", stored, err)
 	}

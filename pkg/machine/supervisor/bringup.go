@@ -83,7 +83,7 @@ func (s *startup) steps() []installation.Step {
 		})
 	}
 	if s.in.State.Formed { // the pools' data may be on OSDs that the agent starts
-		list = append(list, orders...)
+		list = slices.Concat(list, s.migrations(), orders)
 	}
 	if !s.in.State.Formed || s.in.State.Rescue.Stage == installation.RescueStarting {
 		list = append(list, installation.Step{Name: "reserve", Check: installation.NeverDone, Do: s.startReserve})

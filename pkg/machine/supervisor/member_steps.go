@@ -41,6 +41,7 @@ func (s *startup) memberSteps() []installation.Step {
 		installation.Step{Name: "monitors", Check: installation.NeverDone, Do: s.awaitQuorum},
 		installation.Step{Name: "changed keys", Check: installation.NeverDone, Do: services.ThroughElections(s.keys.FetchKeys)},
 		installation.Step{Name: "membership", Check: s.isAnnounced, Do: s.announce, Independent: s.in.State.Formed})
+	list = append(list, s.migrations()...)
 	if !s.in.State.Formed && s.in.State.HasReturnedOSDs() {
 		list = append(list, installation.Step{Name: "former OSDs", Check: installation.NeverDone,
 			Do: services.ThroughElections(s.restoreOSDDirectories)})

@@ -12,12 +12,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/services"
 )
 
-// migrations returns the steps that convert what earlier versions have stored in the data directory. They run once the cluster is up, so
-// an upgrade that fails earlier has converted nothing. Each is idempotent.
+// migrations returns the steps that convert what earlier versions have stored in the data directory. They run once the monitors work,
+// and before a single machine's coordinators start and raise the version of their log. Each is idempotent.
 func (s *startup) migrations() []installation.Step {
-	if s.in.IsClient() {
-		return nil
-	}
 	return []installation.Step{
 		{Name: "record of the key export", Check: s.isExportPublished, Do: services.ThroughElections(s.publishExport), Independent: true},
 		{Name: "cluster version", Check: s.hasClusterVersion, Do: s.storeClusterVersion},

@@ -205,7 +205,7 @@ func (s *Supervisor) bringUp(ctx context.Context) {
 		observe = services.ThroughElections(observe)
 	}
 	for {
-		err := installation.RunSteps(ctx, append(s.startup.steps(), s.startup.migrations()...), s.life.Publish)
+		err := installation.RunSteps(ctx, s.startup.steps(), s.life.Publish)
 		if err == nil {
 			err = errors.Join(s.startup.finish(), s.processes.AwaitChildren(ctx), observe(ctx))
 			s.prober.awaitProbe(ctx, probeTimeout)

@@ -11,13 +11,15 @@ import (
 // AnnotationImage records the image that the operator requested, because an admission webhook may rewrite the container's image.
 const AnnotationImage = "holdfast.io/image"
 
-// versionProbeScript is the probe's script. Its argument is the file for the result.
+// versionProbeScript is the probe's script. Its argument is the file for the result. It recognizes clusterversion.Oldest, which
+// prints no version, by its backups of buckets.
 const versionProbeScript = `if ! command -v holdfastd > /dev/null; then
   echo "the image has no holdfastd, which starts the daemons: use an image of Holdfast (make image CEPH=RELEASE)" > "$1"
   exit 1
 fi
 ceph-mon --version > "$1" || exit
-holdfastd cluster-version >> "$1" 2> /dev/null || true`
+holdfastd cluster-version >> "$1" 2> /dev/null || holdfast bucket protect --help 2> /dev/null | grep -q "bucket protect" ||
+  echo "cluster version 4" >> "$1"`
 
 // VersionProbe returns a probe that reports the versions of Ceph and Holdfast in the cluster's image, as the termination message of its
 // pod's init container. It mounts nothing, and fails in an image without holdfastd. It is a Deployment because the operator may create no
