@@ -88,11 +88,8 @@ func (r restarter) cluster(ctx context.Context, supervisor process.Replaced, old
 	if status.State == statusapi.StateStopping {
 		return nil // the supervisor's services are stopping anyway
 	}
-	if status.Machines != nil && len(status.Machines.List) > 1 {
-		certs := filepath.Join(supervisorapi.CoordinatorDir(dir), installation.MemberDir)
-		if err := members.CheckRunningVersion(ctx, dir, certs, status.Machines.This); err != nil {
-			return err
-		}
+	if err := checkVersions(ctx, dir); err != nil {
+		return err
 	}
 	for _, d := range status.Daemons {
 		i := slices.IndexFunc(old, func(p process.Replaced) bool { return p.PID == d.PID })
@@ -111,6 +108,15 @@ func (r restarter) cluster(ctx context.Context, supervisor process.Replaced, old
 		status, err := client.Status(ctx)
 		return err == nil && status.State == statusapi.StateUp, nil //nolint:nilerr // the supervisor is still restarting, so keep polling
 	})
+}
+
+// checkVersions refuses a downgrade after the cluster version has risen, and the upgrade of a running member that is too old for it.
+func checkVersions(ctx context.Context, dir string) error {
+	state, err := installation.LoadState(dir)
+	if err != nil || state.Member == "" {
+		return err
+	}
+	return members.CheckRunningVersion(ctx, dir, filepath.Join(supervisorapi.CoordinatorDir(dir), installation.MemberDir), state.Member)
 }
 
 // hasRestarted reports whether the supervisor has restarted a daemon.

@@ -78,7 +78,7 @@ func (s *Member) CheckPeersSupported() error {
 // directory of the member's certificate.
 func CheckRunningVersion(ctx context.Context, dir, certs, name string) error {
 	r, err := ReadRoster(dir)
-	if err != nil || r.Machine(name) == nil {
+	if err != nil || len(r.Machines) == 1 || r.Machine(name) == nil {
 		return err
 	}
 	store, err := pki.Open(certs)

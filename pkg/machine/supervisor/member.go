@@ -31,6 +31,8 @@ func (l *loader) loadMember(ctx context.Context, o installation.Options) error {
 		r = &roster.Roster{}
 	case errors.Is(err, fs.ErrNotExist) && !l.State.Formed:
 		return fault.New(fault.Precondition, "the join of this machine was interrupted: repeat `%s`", datadir.Command(l.Dir, "join"))
+	case errors.Is(err, fault.Unsupported):
+		return err
 	case err != nil:
 		return fault.New(fault.Precondition, "%v: copy %s from another machine of the cluster", err, filepath.Base(members.RosterPath(l.Dir)))
 	case r.Ceph.FSID != l.State.FSID:
