@@ -64,10 +64,10 @@ func (s *Member) ClusterVersion() clusterversion.State {
 	return state
 }
 
-// CheckPeersSupported returns an error if another machine is up, and too old to run beside this one.
+// CheckPeersSupported returns an error if another machine has just responded, and is too old to run beside this one.
 func (s *Member) CheckPeersSupported() error {
 	for _, m := range s.Others() {
-		if s.peers.state(m).IsUp() && s.versionOf(m).Version == clusterversion.TooOld {
+		if s.peers.state(m).Err == nil && s.versionOf(m).Version == clusterversion.TooOld {
 			return tooOldError(m.Name)
 		}
 	}

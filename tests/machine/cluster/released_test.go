@@ -139,6 +139,7 @@ func TestReleasedMembersAreKept(t *testing.T) {
 	m2.holdfast("down", "--force")
 	m2.install(l.programs)
 	m2.refused("too old", "up")
+	m2.holdfast("down", "--force")
 	m1.holdfast("down", "--force")
 	var starts []*job
 	for _, m := range []*machine{m2, m1} {
