@@ -3,6 +3,7 @@
 set -euo pipefail
 
 version=4.3.3
+if command -v micromamba > /dev/null; then version=4.2.0; fi # the newest on conda-forge
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/helm-$version
 
 mkdir -p "${dir%/*}"
