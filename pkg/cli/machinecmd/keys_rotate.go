@@ -79,7 +79,7 @@ type keptSecret struct {
 	Remedy string `json:"remedy"`
 }
 
-func keptSecrets(holdfast string, plan machineapi.RotationPlan) (list []keptSecret) {
+func keptSecrets(holdfast string) (list []keptSecret) {
 	all := [][2]string{
 		{"the passphrase of encrypted volumes", "run `{} volume change-passphrase`. A volume's own key stays, so copy the files of those " +
 			"that matter to new encrypted volumes"},
@@ -104,7 +104,7 @@ func rotateKeys(cmd *cobra.Command, request machineapi.RotationRequest, yes bool
 	if result.RotationPlan, err = connect.CallSupervisor(cmd, machineapi.RotateKeys, machineapi.RotationRequest{DryRun: true}); err != nil {
 		return err
 	}
-	result.NotReplaced = keptSecrets(console.Self(cmd), result.RotationPlan)
+	result.NotReplaced = keptSecrets(console.Self(cmd))
 	if request.DryRun || !yes && result.ID == "" {
 		if err := confirmRotation(cmd, result, request); err != nil || request.DryRun {
 			return err

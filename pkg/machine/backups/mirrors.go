@@ -73,13 +73,13 @@ func (s *Service) AdoptSchedules(
 		if err != nil {
 			return err
 		}
-		if e = x.scheduler.adopt(ctx, &v, rules, targetName); dryRun || len(e.Changes) == 0 {
+		if e = x.scheduler.adopt(&v, rules, targetName); dryRun || len(e.Changes) == 0 {
 			return nil
 		}
 		defer x.wake.Wake()
 		return x.updateVolume(ctx, v.Type, v.Name, func(v *volumeState) error {
 			err := v.claim(protectableOf(r))
-			x.scheduler.adopt(ctx, v, rules, targetName)
+			x.scheduler.adopt(v, rules, targetName)
 			return err
 		})
 	})
@@ -87,7 +87,7 @@ func (s *Service) AdoptSchedules(
 }
 
 // adopt shortens no rule, and keeps the target and the options of a volume that has backups here.
-func (x scheduler) adopt(ctx context.Context, v *volumeState, rules mirrorapi.Schedules, targetName string) (e mirrorapi.Effects) {
+func (x scheduler) adopt(v *volumeState, rules mirrorapi.Schedules, targetName string) (e mirrorapi.Effects) {
 	snapshots, backups, options := v.Snapshots.Union(rules.Snapshots), v.Backups.Union(v.Targetless).Union(rules.Backups), v.Options
 	if v.Backups.IsZero() && !v.hasOptions() {
 		options = rules.Options
