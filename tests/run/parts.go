@@ -79,7 +79,8 @@ const needsCluster = "./pkg/ceph/native"
 // `make test-long PARTS=race` uses it for them. `go test` starts packages in this order, so the slowest are first: they would otherwise run
 // last, with a CPU idle.
 var withoutRace = []string{
-	"./pkg/placement/...", "./pkg/cli/...", "./pkg/disk/vdisk/...", "./deploy/internal/licenses", "./pkg/backup", "./pkg/backup/restic",
+	"./pkg/placement/...", "./pkg/cli/...", "./pkg/disk/vdisk/...", "./pkg/kube/operator", "./pkg/kube/operator/keyrotation",
+	"./pkg/kube/operator/devicesets", "./pkg/kube/api/v1alpha1", "./deploy/internal/licenses", "./pkg/backup", "./pkg/backup/restic",
 	"./pkg/control/coordinator/fsm", "./pkg/disk/partition/edit", "./pkg/disk/raid/layout", "./pkg/disk/raid/stack", "./pkg/web",
 	"./pkg/web/accounts", "./tests/arch", "./tests/bench/...", "./tests/kube/backup", "./tests/kube/charts", "./tests/machine/model",
 	"./tests/packaging/cli", "./tests/packaging/image", "./tests/run", "./tests/upgrade/holdfast/...",
