@@ -1,6 +1,10 @@
 package libcephfs
 
 /*
+// cgo stops at the first error, and reads this file first.
+#if !__has_include(<cephfs/libcephfs.h>) || !__has_include(<rados/librados.h>) || !__has_include(<rbd/librbd.h>)
+#error Holdfast needs the headers of Ceph: apt install libcephfs-dev librados-dev librbd-dev
+#endif
 #include <dirent.h>
 #include <cephfs/libcephfs.h>
 */

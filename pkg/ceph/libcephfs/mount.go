@@ -5,9 +5,6 @@ package libcephfs
 /*
 #cgo LDFLAGS: -lcephfs
 #cgo CPPFLAGS: -D_FILE_OFFSET_BITS=64
-#if !__has_include(<cephfs/libcephfs.h>) || !__has_include(<rados/librados.h>) || !__has_include(<rbd/librbd.h>)
-#error Holdfast needs the headers of Ceph: apt install libcephfs-dev librados-dev librbd-dev
-#endif
 #include <stdlib.h>
 #include <cephfs/libcephfs.h>
 */
