@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -52,12 +53,13 @@ func (r restarter) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var failed []error
 	for _, p := range old {
 		if p.Role() != "standalone" {
 			continue
 		}
 		if err := r.cluster(ctx, p, old); err != nil {
-			fmt.Fprintf(r.out, "cannot restart the services in %s: %v\n", p.Flag("--data-dir"), err)
+			failed = append(failed, fmt.Errorf("cannot restart the services in %s: %w", p.Flag("--data-dir"), err))
 		}
 	}
 	left, err := process.FindReplaced(r.program)
@@ -68,7 +70,7 @@ func (r restarter) run(ctx context.Context) error {
 		}
 		fmt.Fprintf(r.out, "still running the old binary: holdfastd %s (PID %d): %s\n", p.Role(), p.PID, what)
 	}
-	return err
+	return errors.Join(append(failed, err)...)
 }
 
 // restartTimeout is how long a process may take to restart.

@@ -129,8 +129,8 @@ func TestReleasedMembersAreKept(t *testing.T) {
 	w := m2.write(m2.mount("data", "rbd"))
 	before := m2.pidOf("csi")
 	m2.install(l.programs)
-	if printed := m2.must("holdfastd", "restart"); !strings.Contains(printed, "too old") || m2.pidOf("csi") != before {
-		t.Errorf("the upgrade of a running machine was not refused:\n%s", printed)
+	if _, printed, err := m2.run("holdfastd", "restart"); err == nil || !strings.Contains(printed, "too old") || m2.pidOf("csi") != before {
+		t.Errorf("the upgrade of a running machine was not refused: %v\n%s", err, printed)
 	}
 	l.continues("RBD", w, rbdPause)
 	m2.useRelease(released.Fourth)
