@@ -49,8 +49,9 @@ func (p *pass) identity() pki.Identity {
 	return pki.Identity{Role: pki.Share, Name: string(p.server)}
 }
 
-func (p *pass) isClusterIP() bool {
-	return p.service != nil && p.service.Spec.Type == corev1.ServiceTypeClusterIP
+// isExposed reports whether the share already has a Service for clients outside the cluster.
+func (p *pass) isExposed() bool {
+	return p.service != nil && p.service.Spec.Type != corev1.ServiceTypeClusterIP
 }
 
 // serve returns why the server could not be configured. It continues after all problems that allow it, because they must prevent neither a
@@ -77,7 +78,7 @@ func (p *pass) serve(ctx context.Context, s *v1alpha1.Share) (err error) {
 		return err
 	}
 	service := s.Spec.Service
-	if p.flaw != nil && p.isClusterIP() && service.Type != corev1.ServiceTypeClusterIP {
+	if p.flaw != nil && !p.isExposed() && service.Type != corev1.ServiceTypeClusterIP {
 		// The stored networks were not checked for a load balancer.
 		service.Type, p.flaw = corev1.ServiceTypeClusterIP, fmt.Errorf("%w, and the Service stays a ClusterIP", p.flaw)
 	}
@@ -119,7 +120,7 @@ func (p *pass) chooseShare(
 	if err == nil && wanted.NFS != nil && s.Spec.Service.Type != corev1.ServiceTypeClusterIP {
 		wanted.NFS.Except = networksOfNodes(p.cluster.Nodes, wanted.NFS.Allow)
 		var served []netip.Prefix
-		if stored != nil && stored.NFS != nil && !p.isClusterIP() {
+		if stored != nil && stored.NFS != nil && p.isExposed() {
 			served = stored.NFS.Allow
 		}
 		err = p.checkNoPodsAllowed(ctx, wanted.NFS, s.Spec.NFS, served)

@@ -86,13 +86,19 @@ func TestALoadBalancerIsRefusedWhileTheNetworkHasPods(t *testing.T) {
 	}))
 	b.addPod("10.0.0.1")
 	b.settle()
-	for _, allowPods := range []bool{false, true} {
+	for _, k := range []struct{ allowPods, deletesService bool }{{false, false}, {false, true}, {true, false}} {
+		allowPods := k.allowPods
 		b.edit(func(s *v1alpha1.ShareSpec) {
 			s.Service.Type, s.NFS.AllowPods = corev1.ServiceTypeLoadBalancer, allowPods
 		})
 		b.settle()
 		var service corev1.Service
 		b.must(b.api.Get(t.Context(), b.serverKey(), &service))
+		if k.deletesService {
+			b.must(b.api.Delete(t.Context(), &service))
+			b.settle()
+			b.must(b.api.Get(t.Context(), b.serverKey(), &service))
+		}
 		ready := meta.FindStatusCondition(b.share().Status.Conditions, v1alpha1.Ready)
 		if (service.Spec.Type == corev1.ServiceTypeLoadBalancer) != allowPods || (ready.Reason == v1alpha1.ReasonInvalidSpec) == allowPods {
 			t.Errorf("allowPods is %t; the Service has the type %s; %+v", allowPods, service.Spec.Type, ready)
