@@ -137,6 +137,16 @@ func TestHelpersFetchANewOSDMapEarly(t *testing.T) {
 	}
 }
 
+func TestARecordKeepsUnknownFields(t *testing.T) {
+	k := newServer(t)
+	path := filepath.Join(k.dir(testID), "state.json")
+	err := errors.Join(os.MkdirAll(k.dir(testID), 0o700), os.WriteFile(path, []byte(`{"spec":{"later":1}}`), 0o600),
+		k.save(record{Spec: Spec{ID: testID}, Stopping: true}))
+	if data, _ := os.ReadFile(path); err != nil || !strings.Contains(string(data), "later") || !strings.Contains(string(data), "stopping") {
+		t.Errorf("got %s, %v", data, err)
+	}
+}
+
 func TestATornStateFileIsSomethingToCleanUp(t *testing.T) {
 	k := newServer(t)
 	if err := os.MkdirAll(k.dir(testID), 0o700); err != nil {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/durable"
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 )
 
@@ -37,11 +37,7 @@ func (k *server) target(s Spec) string {
 
 func (k *server) save(r record) error {
 	r.Spec.Key, r.Spec.Passphrase = "", ""
-	data, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("encode state of %s: %w", r.Spec.ID, err)
-	}
-	if err := durable.WriteFile(filepath.Join(k.dir(r.Spec.ID), "state.json"), data, 0o600); err != nil {
+	if err := document.RewriteFile(filepath.Join(k.dir(r.Spec.ID), "state.json"), r, 0o600); err != nil {
 		return fmt.Errorf("save state of %s: %w", r.Spec.ID, err)
 	}
 	return nil

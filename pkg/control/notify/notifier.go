@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -229,7 +230,7 @@ func (n *Notifier) save(ctx context.Context) {
 	n.saveMu.Lock()
 	defer n.saveMu.Unlock()
 	n.mu.Lock()
-	data, err := json.Marshal(storedState{n.records})
+	data, err := document.Rewrite(n.saved, storedState{n.records})
 	unused := n.records == nil || len(n.records) == 0 && n.saved == nil
 	n.mu.Unlock()
 	if unused || bytes.Equal(data, n.saved) {

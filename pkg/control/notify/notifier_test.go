@@ -225,6 +225,17 @@ func TestARestartNeitherRepeatsNorLosesMessages(t *testing.T) {
 	})
 }
 
+func TestTheStateKeepsUnknownFields(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.state = []byte(`{"targets": {"a": {"later": 1}}}`)
+		w.run(time.Hour, cluster(codes.HostFull))
+		w.got("a", "problem HF-HOST-FULL")
+		if state := string(w.state); !strings.Contains(state, `"later":1`) || !strings.Contains(state, "HF-HOST-FULL") {
+			t.Errorf("got %s", state)
+		}
+	})
+}
+
 func TestMessagesAreSentWithADamagedOrUnwritableState(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.state, w.saveErr = []byte(`{"targets": {"a": `), errors.New("no space left")

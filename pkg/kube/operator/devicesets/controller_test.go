@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -228,5 +229,17 @@ func TestALowerCountSparesAClaimThatCephDoesNotKnow(t *testing.T) {
 	b.osds, b.Sets[0].Count = b.osds[:1], 1
 	if r := b.settle(); len(r.Plans) > 0 || len(r.Warnings) != 1 || len(b.osds) != 1 {
 		t.Errorf("%d OSDs: %+v", len(b.osds), r)
+	}
+}
+
+func TestARecordKeepsUnknownFields(t *testing.T) {
+	b := newBed(t, 1)
+	b.settle()
+	o := b.entries()[0]
+	key := recordPrefix + strconv.Itoa(o.ID)
+	b.keys[key] = `{"uuid":"` + o.UUID + `","later":1}`
+	b.settle()
+	if ParseRecords(b.keys, b.entries())[o.ID].Claim == "" || !strings.Contains(b.keys[key], `"later":1`) {
+		t.Errorf("got %s", b.keys[key])
 	}
 }

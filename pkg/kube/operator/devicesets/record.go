@@ -3,12 +3,12 @@ package devicesets
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
@@ -25,6 +25,8 @@ type Record struct {
 	Host string `json:"host,omitempty"`
 	// Topology has the node labels that give a portable OSD its CRUSH location.
 	Topology map[string]string `json:"topology,omitempty"`
+
+	Unknown document.Unknown `json:"-"`
 }
 
 // ParseRecords returns the records of existing OSDs among the monitors' keys, by ID. Ceph gives the ID of a purged OSD to the next one.
@@ -32,7 +34,8 @@ func ParseRecords(stored map[string]string, osds []commands.OSD) map[int]Record 
 	records := map[int]Record{}
 	for _, o := range osds {
 		var r Record
-		if json.Unmarshal([]byte(stored[recordPrefix+strconv.Itoa(o.ID)]), &r) == nil && r.UUID == o.UUID {
+		if unknown, err := document.Decode([]byte(stored[recordPrefix+strconv.Itoa(o.ID)]), &r); err == nil && r.UUID == o.UUID {
+			r.Unknown = unknown
 			records[o.ID] = r
 		}
 	}
@@ -40,7 +43,7 @@ func ParseRecords(stored map[string]string, osds []commands.OSD) map[int]Record 
 }
 
 func (p *pass) updateRecord(ctx context.Context, o *OSD) error {
-	r := Record{UUID: o.UUID, Set: o.Set, Claim: o.Claim(), Host: o.annotation(annotationHost), Topology: o.topology()}
+	r := Record{UUID: o.UUID, Set: o.Set, Claim: o.Claim(), Host: o.annotation(annotationHost), Topology: o.topology(), Unknown: o.record.Unknown}
 	switch {
 	case o.IsNew():
 	case o.isPortable():
@@ -51,7 +54,7 @@ func (p *pass) updateRecord(ctx context.Context, o *OSD) error {
 	if equality.Semantic.DeepEqual(r, o.record) {
 		return nil
 	}
-	text, err := json.Marshal(r)
+	text, err := document.Encode(r, r.Unknown)
 	if err == nil {
 		err = commands.ConfigKeySet(ctx, p.Ceph, recordPrefix+strconv.Itoa(o.entry.ID), string(text))
 	}

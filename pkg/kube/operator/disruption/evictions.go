@@ -2,7 +2,6 @@ package disruption
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/document"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 )
@@ -31,9 +31,10 @@ type Budget struct {
 	api     client.Client
 	objects pods.Cluster
 
-	stored *policyv1.PodDisruptionBudget
-	drains map[string]pods.Disruption
-	pods   []corev1.Pod
+	stored  *policyv1.PodDisruptionBudget
+	drains  map[string]pods.Disruption
+	unknown document.Unknown // of drains
+	pods    []corev1.Pod
 	// Others has the cluster's remaining budgets, by name.
 	Others map[string]*policyv1.PodDisruptionBudget
 }
@@ -62,7 +63,7 @@ func ReadBudget(ctx context.Context, api client.Client, objects pods.Cluster) (*
 		}
 	}
 	if b.stored != nil {
-		_ = json.Unmarshal([]byte(b.stored.Annotations[annotationDrains]), &b.drains) // without it, each drain waits for its turn again
+		b.unknown, _ = document.Decode([]byte(b.stored.Annotations[annotationDrains]), &b.drains) // without it, each drain waits its turn again
 	}
 	var list corev1.PodList
 	if err := api.List(ctx, &list, in, ours); err != nil {
@@ -111,7 +112,7 @@ func (b *Budget) Write(ctx context.Context, hosts []BudgetHost, allowsOne bool) 
 	if allowsOne && !slices.ContainsFunc(hosts, func(h BudgetHost) bool { return h.Open }) {
 		spare = 1
 	}
-	text, err := json.Marshal(drains)
+	text, err := document.Encode(drains, b.unknown)
 	if err != nil {
 		return fmt.Errorf("encode the drains: %w", err)
 	}

@@ -2,6 +2,7 @@ package disruption
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,5 +117,17 @@ func TestADrainOfAnEarlierVersionContinues(t *testing.T) {
 	}
 	if now := b.read().DrainOf("a"); now != drain {
 		t.Errorf("got %+v", now)
+	}
+}
+
+func TestDrainsKeepUnknownFields(t *testing.T) {
+	b := newBed(t)
+	b.must(b.read().Write(t.Context(), hosts("a"), true))
+	stored := b.read().stored
+	stored.Annotations[annotationDrains] = `{"a":{"later":1}}`
+	b.must(b.api.Update(t.Context(), stored))
+	b.must(b.read().Write(t.Context(), hosts("a"), true))
+	if now := b.read(); !now.DrainOf("a").Open || !strings.Contains(now.stored.Annotations[annotationDrains], `"later":1`) {
+		t.Errorf("got %v", now.stored.Annotations)
 	}
 }
