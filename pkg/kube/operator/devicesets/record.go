@@ -43,7 +43,8 @@ func ParseRecords(stored map[string]string, osds []commands.OSD) map[int]Record 
 }
 
 func (p *pass) updateRecord(ctx context.Context, o *OSD) error {
-	r := Record{UUID: o.UUID, Set: o.Set, Claim: o.Claim(), Host: o.annotation(annotationHost), Topology: o.topology(), Unknown: o.record.Unknown}
+	r := Record{UUID: o.UUID, Set: o.Set, Claim: o.Claim(), Host: o.annotation(annotationHost), Topology: o.topology()}
+	r.Unknown = o.record.Unknown
 	switch {
 	case o.IsNew():
 	case o.isPortable():
