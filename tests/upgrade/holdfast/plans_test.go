@@ -58,12 +58,12 @@ func (c *cluster) plan(v version) plans {
 	return plans{waits: waits.ID, paused: drain.ID}
 }
 
-// propose returns a plan that waits for approval. From the seventh release on, the unconfirmed command exits with 1.
+// propose returns a plan that waits for approval. From the seventh release on, an unconfirmed `pool create` exits with 1.
 func (c *cluster) propose(v version, args ...string) (p planned) {
 	c.t.Helper()
 	out, output, err := c.try(v, append(args, "-o", "json")...)
 	exitsAsDocumented := err == nil
-	if c.isAtLeast(released.Seventh) {
+	if c.isAtLeast(released.Seventh) && args[0] == "pool" {
 		exit, hasExited := errors.AsType[*exec.ExitError](err)
 		exitsAsDocumented = hasExited && exit.ExitCode() == 1
 	}
