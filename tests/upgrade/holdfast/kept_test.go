@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,7 +42,9 @@ func testStored(t *testing.T, c *cluster) {
 	said := c.said(old)
 
 	if mayMix {
-		c.saysStill(now, said, "while the released daemons serve")
+		mixed := maps.Clone(said)
+		mixed["coordinator status"] = strings.Replace(said["coordinator status"], `"checks": []`, `"checks": [{"code": "HF-VERSIONS-MIXED"}]`, 1)
+		c.saysStill(now, mixed, "while the released daemons serve")
 		c.works(now)
 	}
 	c.holdfast(old, "down")
