@@ -29,12 +29,12 @@ func TestAgentWithoutCoordinatorsTakesLocalOrders(t *testing.T) {
 	for path, v := range map[string]any{
 		"GET " + agentapi.PathStatus: agentapi.Status{},
 		"POST " + agentapi.PathOSDPlan: agentapi.Plan{
-			Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed},
+			Plan: p, Status: executor.Status{Plan: p.ID, Phase: plan.Proposed},
 		},
 		"POST " + agentapi.PathPlans + "/" + string(p.ID) + "/approve": agentapi.Plan{
-			Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Waiting},
+			Plan: p, Status: executor.Status{Plan: p.ID, Phase: plan.Waiting},
 		},
-		"GET " + agentapi.PathPlans + "/" + string(p.ID) + "/watch": executor.Status{Plan: p.ID, Phase: executor.Succeeded},
+		"GET " + agentapi.PathPlans + "/" + string(p.ID) + "/watch": executor.Status{Plan: p.ID, Phase: plan.Completed},
 	} {
 		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()

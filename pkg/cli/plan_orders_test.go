@@ -10,13 +10,12 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/cli/plancmd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 )
 
 // phase runs a command line and returns the plan's resulting phase.
-func phase(t *testing.T, line string) executor.Phase {
+func phase(t *testing.T, line string) plan.Phase {
 	t.Helper()
 	out, err := runLine(t, line+" -o json")
 	if err != nil {
@@ -46,7 +45,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := string(p.ID)
-	if got := phase(t, "plan propose "+file+global); got != executor.Proposed {
+	if got := phase(t, "plan propose "+file+global); got != plan.Proposed {
 		t.Error(got)
 	}
 	fails(t, "plan pause "+id+global, "is not approved")
@@ -54,16 +53,16 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 		t.Error(err, out)
 	}
 	fails(t, "plan approve "+id+" --token D1"+global, "must be D1,D2")
-	if got := phase(t, "plan approve "+id+" --token D1,D2"+global); got != executor.Waiting {
+	if got := phase(t, "plan approve "+id+" --token D1,D2"+global); got != plan.Waiting {
 		t.Error(got)
 	}
 	for _, order := range []string{"pause", "resume", "cancel", "resume"} {
-		if got := phase(t, "plan "+order+" "+id+global); got != executor.Waiting {
+		if got := phase(t, "plan "+order+" "+id+global); got != plan.Waiting {
 			t.Error(order, got)
 		}
 	}
 	fails(t, "plan abandon "+id+" --token D1"+global, "must be D1,D2")
-	if got := phase(t, "plan abandon "+id+" --token D1,D2"+global); got != executor.GivenUp {
+	if got := phase(t, "plan abandon "+id+" --token D1,D2"+global); got != plan.Abandoned {
 		t.Error(got)
 	}
 	fails(t, "plan resume "+id+global, "already finished")
@@ -71,7 +70,7 @@ func TestOrdersWithoutAnAgent(t *testing.T) {
 	if out, err := runLine(t, "plan run "+id+global); !errors.Is(err, fault.Precondition) || !strings.Contains(out, "2 to take") {
 		t.Error("what was given up cannot be run anew:", err, out)
 	}
-	if got := phase(t, "plan propose "+file+global); got != executor.Proposed {
+	if got := phase(t, "plan propose "+file+global); got != plan.Proposed {
 		t.Error("what was given up cannot be proposed anew:", got)
 	}
 	fails(t, "plan pause ffff"+global, "there is no plan ffff")
@@ -88,7 +87,7 @@ func TestLocalOrdersAreRefusedWithCoordinators(t *testing.T) {
 	if out, err := runLine(t, "plan new media --disk D1,D2 --mount /mnt/media --out "+file+global); err != nil {
 		t.Fatal(err, out)
 	}
-	if got := phase(t, "plan propose "+file+global); got != executor.Proposed {
+	if got := phase(t, "plan propose "+file+global); got != plan.Proposed {
 		t.Error(got)
 	}
 	term := ledger.Of(dir).TermFile()

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/cli/plancmd"
 	"github.com/holdfast-storage/holdfast/tests/harness/terminal"
 )
@@ -45,30 +44,30 @@ func TestPlanIsApprovedOnlyByItsTypedTokenAndNeverByADryRun(t *testing.T) {
 	}
 	data, _ := os.ReadFile(file) // Parse reports a missing file
 	p, err := plan.Parse(data)
-	if err != nil || phase(t, "plan propose "+file+global) != executor.Proposed {
+	if err != nil || phase(t, "plan propose "+file+global) != plan.Proposed {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
 		verb, typed string
 		out         io.Writer
 		prompts     bool
-		want        executor.Phase
+		want        plan.Phase
 	}{
-		{"approve", "y\n", nil, true, executor.Proposed},
-		{"approve", "\x04", nil, true, executor.Proposed},
-		{"run", "D1\n", nil, true, executor.Proposed},
-		{"approve", "D1,D2\n", io.Discard, false, executor.Proposed},
-		{"approve -o json", "D1,D2\n", nil, false, executor.Proposed},
-		{"approve --dry-run --token D1,D2", "D1,D2\n", nil, false, executor.Proposed},
-		{"run --dry-run --token D1,D2", "D1,D2\n", nil, false, executor.Proposed},
-		{"approve", "D1,D2\n", nil, true, executor.Waiting},
-		{"run --dry-run", "D1,D2\n", nil, false, executor.Waiting},
-		{"abandon --dry-run --token D1,D2", "D1,D2\n", nil, false, executor.Waiting},
-		{"abandon", "D1,D2\n", nil, true, executor.GivenUp},
+		{"approve", "y\n", nil, true, plan.Proposed},
+		{"approve", "\x04", nil, true, plan.Proposed},
+		{"run", "D1\n", nil, true, plan.Proposed},
+		{"approve", "D1,D2\n", io.Discard, false, plan.Proposed},
+		{"approve -o json", "D1,D2\n", nil, false, plan.Proposed},
+		{"approve --dry-run --token D1,D2", "D1,D2\n", nil, false, plan.Proposed},
+		{"run --dry-run --token D1,D2", "D1,D2\n", nil, false, plan.Proposed},
+		{"approve", "D1,D2\n", nil, true, plan.Waiting},
+		{"run --dry-run", "D1,D2\n", nil, false, plan.Waiting},
+		{"abandon --dry-run --token D1,D2", "D1,D2\n", nil, false, plan.Waiting},
+		{"abandon", "D1,D2\n", nil, true, plan.Abandoned},
 	} {
 		screen, err := runOnTerminal(t, "plan "+c.verb+" "+string(p.ID)+global, c.typed, c.out)
 		list, _ := runLine(t, "plan list -o json"+global)
-		refused := c.want == executor.Proposed && !strings.Contains(c.verb, "--dry-run")
+		refused := c.want == plan.Proposed && !strings.Contains(c.verb, "--dry-run")
 		if (err != nil) != refused || strings.Contains(screen, "Type D1,D2 to continue") != c.prompts ||
 			!strings.Contains(list, `"`+string(c.want)+`"`) {
 			t.Fatalf("%+v: %v\n%s\n%s", c, err, screen, list)

@@ -107,7 +107,7 @@ func TestOldDataIsNeverShownAsHealthy(t *testing.T) {
 		{example{Overview: fineCluster(t)}, "./", []string{"Your storage is healthy", `class="badge fine"`}},
 		{example{Overview: fineCluster(t), lost: true}, "./", []string{"state of your storage is unknown", `!class="badge fine"`}},
 		{example{Overview: fineCluster(t), lost: true}, "cluster", []string{"does not respond", `!class="badge fine"`}},
-		{example{Overview: withGrowth(t, executor.Running), lost: true}, "plans", []string{`!class="badge busy"`, "!Expected end"}},
+		{example{Overview: withGrowth(t, plan.Running), lost: true}, "plans", []string{`!class="badge busy"`, "!Expected end"}},
 		{example{Overview: protectedCluster(t), lost: true}, "shares", []string{"photos", `!class="badge fine"`}},
 		{example{Overview: protectedCluster(t), lost: true}, "backups", []string{"!Backed up", "!Running", "!no backup"}},
 		{example{Overview: silent}, "./", []string{"state of some disks is unknown", "!Your storage is healthy"}},
@@ -119,7 +119,7 @@ func TestOldDataIsNeverShownAsHealthy(t *testing.T) {
 }
 
 func TestProgressNeverGoesBack(t *testing.T) {
-	p, last := withGrowth(t, executor.Running).Plans[0], 0
+	p, last := withGrowth(t, plan.Running).Plans[0], 0
 	for p.Status.Step = 0; p.Status.Step < len(p.Body.Steps); p.Status.Step++ {
 		for _, at := range []executor.Progress{{}, {Done: 1, Total: 2}, {Done: 3, Total: 2}} {
 			p.Status.Progress = at

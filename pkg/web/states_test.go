@@ -49,12 +49,12 @@ func examples(t testing.TB) []example {
 		{name: "failing", Overview: failingCluster(t)},
 		{name: "dead", Overview: deadDiskCluster(t)},
 		{name: "full", Overview: fullCluster(t)},
-		{name: "proposed", Overview: withGrowth(t, executor.Proposed)},
-		{name: "growing", Overview: withGrowth(t, executor.Running)},
+		{name: "proposed", Overview: withGrowth(t, plan.Proposed)},
+		{name: "growing", Overview: withGrowth(t, plan.Running)},
 		{name: "protected", Overview: protectedCluster(t)},
 		{name: "member", Overview: memberCluster(t)},
 		{name: "old", Overview: old},
-		{name: "lost", Overview: withGrowth(t, executor.Running), lost: true},
+		{name: "lost", Overview: withGrowth(t, plan.Running), lost: true},
 		{name: "empty", Overview: empty},
 		{name: "absent", Overview: model.Overview{Command: "holdfast", Absent: true, Health: health.Unknown}},
 		{name: "large", Overview: largeCluster(t, 1000)},
@@ -199,7 +199,7 @@ func fullCluster(t testing.TB) model.Overview {
 	return o
 }
 
-func withGrowth(t testing.TB, phase executor.Phase) model.Overview {
+func withGrowth(t testing.TB, phase plan.Phase) model.Overview {
 	o, media := fineCluster(t), mediaStack(t)
 	added := &o.Nodes[0].Disks[5]
 	after, p, err := media.Grow(layout.Change{Add: []layout.Disk{{ID: string(added.ID), Size: added.Size}}}, syncRate)
@@ -208,7 +208,7 @@ func withGrowth(t testing.TB, phase executor.Phase) model.Overview {
 	}
 	shown := agentapi.PlanReport{ID: p.ID, Node: "nas-1", Subject: p.Subject, What: p.What, Phase: phase, Body: agentapi.Brief(p)}
 	shown.Status.Steps, shown.Changed = len(p.Steps), time.Now()
-	if phase == executor.Running {
+	if phase == plan.Running {
 		s := &o.Nodes[0].Stacks[0]
 		s.Plan, s.Earlier, s.Layout = p.ID, s.Layout, after.Layout
 		added.Stack, added.Reasons, shown.ApprovedBy = "media", []string{"it is in use"}, "admin/admin@ui"

@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -42,12 +41,12 @@ func TestReplacedDiskCanBePulled(t *testing.T) {
 }
 
 func TestPlanSaysWhyItDoesNotMove(t *testing.T) {
-	o := withGrowth(t, executor.Waiting)
+	o := withGrowth(t, plan.Waiting)
 	o.Plans[0].Status.Note = "it waits for the maintenance of nas-1: run `holdfast nodes maintenance nas-1 --end`"
 	for _, page := range []string{"./", link("plan", "id", o.Plans[0].ID)} {
 		wantResponse(t, visitorOf(t, o).open(page, ""), http.StatusOK, "it waits for the maintenance of nas-1", "Cluster › Maintenance")
 	}
-	o.Plans[0].Phase = executor.Ended
+	o.Plans[0].Phase = plan.Cancelled
 	wantResponse(t, visitorOf(t, o).open(link("plan", "id", o.Plans[0].ID), ""), http.StatusOK, "Not run", "!To do")
 }
 
@@ -55,7 +54,7 @@ func TestPlanShowsTheFreeSpaceOfTheStartPage(t *testing.T) {
 	o := fineCluster(t)
 	space := o.Space()
 	body := &plan.Plan{Before: space.Stored + space.Available, After: space.Stored + space.Available + storage.TiB}
-	o.Plans = []agentapi.PlanReport{{ID: "p", Phase: executor.Proposed, Body: body}}
+	o.Plans = []agentapi.PlanReport{{ID: "p", Phase: plan.Proposed, Body: body}}
 	wantResponse(t, visitorOf(t, o).open("plan?id=p", ""), http.StatusOK,
 		fmt.Sprint("Free space before: ", space.Available), fmt.Sprint("Free space after: ", space.Available+storage.TiB))
 	body.Before = 0

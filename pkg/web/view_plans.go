@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
@@ -28,9 +27,9 @@ type planView struct {
 }
 
 func (v plansView) planView(p agentapi.PlanReport) planView {
-	tone := map[executor.Phase]string{
-		executor.Proposed: careful, executor.Waiting: busy, executor.Running: busy, executor.Held: careful, executor.Failed: bad,
-		executor.Succeeded: fine,
+	tone := map[plan.Phase]string{
+		plan.Proposed: careful, plan.Waiting: busy, plan.Running: busy, plan.Paused: careful, plan.Stopped: bad,
+		plan.Completed: fine,
 	}[p.Phase]
 	shown := planView{
 		PlanReport: p, badge: badge{cmp.Or(tone, neutral), v.language.textOr("phase."+string(p.Phase), string(p.Phase))}, view: v.view,
@@ -43,7 +42,7 @@ func (v plansView) planView(p agentapi.PlanReport) planView {
 		shown.badge = v.badge(unknown, "phase.last-known", shown.Word)
 	}
 	shown.Done, shown.Total, shown.Percent = progress(p)
-	if low, high := p.Status.Forecast, p.Status.Forecast; shown.Tone == busy && p.Phase == executor.Running {
+	if low, high := p.Status.Forecast, p.Status.Forecast; shown.Tone == busy && p.Phase == plan.Running {
 		if ahead := p.Status.Ahead; ahead != nil {
 			low, high = ahead.Low, ahead.High
 		}
@@ -75,19 +74,19 @@ func progress(p agentapi.PlanReport) (done, total storage.Bytes, inPercent int) 
 	if total == 0 {
 		inPercent = 100 * at.Step / max(1, len(p.Body.Steps))
 	}
-	if p.Phase != executor.Succeeded {
+	if p.Phase != plan.Completed {
 		inPercent = min(inPercent, 99)
 	}
 	return done, total, inPercent
 }
 
-func (p planView) IsProposed() bool { return p.Phase == executor.Proposed }
+func (p planView) IsProposed() bool { return p.Phase == plan.Proposed }
 func (p planView) Started() bool    { return !p.Over && !p.IsProposed() }
 func (p planView) IsOwnPage() bool  { return p.view.Page == "plan" }
 func (p planView) changeable() bool { return p.view.CanChange() && p.Tone != unknown }
 func (p planView) CanPause() bool   { return p.changeable() && p.Phase.Moves() }
 func (p planView) CanResume() bool  { return p.changeable() && p.Started() && !p.Phase.Moves() }
-func (p planView) CanCancel() bool  { return p.changeable() && !p.Over && p.Phase != executor.Ended }
+func (p planView) CanCancel() bool  { return p.changeable() && !p.Over && p.Phase != plan.Cancelled }
 func (p planView) StepNumber() int  { return min(p.Status.Step+1, p.Status.Steps) }
 
 // Title returns the plan's title, with disk IDs replaced by the names that the page uses.
@@ -120,7 +119,7 @@ func (p planView) Steps() listOf[stepView] {
 		switch {
 		case i < p.Status.Step:
 			shown.badge = p.view.badge(fine, "step.done")
-		case p.Over || p.Phase == executor.Ended:
+		case p.Over || p.Phase == plan.Cancelled:
 			shown.badge = p.view.badge(neutral, "step.not-run")
 		case i == p.Status.Step && p.Started():
 			shown.badge = p.badge

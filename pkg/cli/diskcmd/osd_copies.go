@@ -119,7 +119,7 @@ func previewNewDisk(cmd *cobra.Command, size storage.Bytes) (raises bool) {
 func policiesNameCopies(cmd *cobra.Command, list []statusapi.Pool) bool {
 	var policies map[string]*v1.Policy
 	_ = connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) { // the plan reports silent coordinators
-		policies, err = plancmd.ListPolicies(ctx, c)
+		policies, err = c.Policies(ctx)
 		return err
 	})
 	return !slices.ContainsFunc(list, func(p statusapi.Pool) bool {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
@@ -78,7 +78,7 @@ func osdMoveToDisks() *cobra.Command {
 func followOSDPlans(cmd *cobra.Command, client *agentapi.Client, wait bool) error {
 	plans, err := client.Plans(cmd.Context())
 	for _, p := range plans {
-		isActive := p.Status.Phase == executor.Waiting || p.Status.Phase == executor.Running
+		isActive := p.Status.Phase == plan.Waiting || p.Status.Phase == plan.Running
 		if err != nil || !isActive || !strings.HasPrefix(p.Plan.Subject, osd.Subject) {
 			continue
 		}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
-	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
@@ -26,16 +24,16 @@ import (
 
 // planView is the JSON output for a plan.
 type planView struct {
-	ID         string `json:"id"`
-	Subject    string `json:"subject"`
-	What       string `json:"what"`
-	Phase      string `json:"phase"`
-	Worker     string `json:"worker,omitempty"`
-	ProposedBy string `json:"proposed_by"`
-	ApprovedBy string `json:"approved_by,omitempty"`
-	PausedBy   string `json:"paused_by,omitempty"`
-	PausedWhy  string `json:"paused_why,omitempty"`
-	Cancelling bool   `json:"cancelling,omitempty"`
+	ID         string     `json:"id"`
+	Subject    string     `json:"subject"`
+	What       string     `json:"what"`
+	Phase      plan.Phase `json:"phase"`
+	Worker     string     `json:"worker,omitempty"`
+	ProposedBy string     `json:"proposed_by"`
+	ApprovedBy string     `json:"approved_by,omitempty"`
+	PausedBy   string     `json:"paused_by,omitempty"`
+	PausedWhy  string     `json:"paused_why,omitempty"`
+	Cancelling bool       `json:"cancelling,omitempty"`
 	// SupersededBy is the ID of the plan that replaced this one, or "" if no work was left. SupersededWhy is the reason, or "" if the plan
 	// was not superseded.
 	SupersededBy  string          `json:"superseded_by,omitempty"`
@@ -47,12 +45,13 @@ type planView struct {
 
 func planViewOf(m *v1.Plan) (planView, error) {
 	v := planView{
-		ID: m.GetId(), Subject: m.GetSubject(), What: m.GetWhat(), Phase: m.GetPhase(), Worker: m.GetWorker(), ProposedBy: m.GetProposedBy(),
-		ApprovedBy: m.GetApprovedBy(), PausedBy: m.GetPausedBy(), PausedWhy: m.GetPausedWhy(), Cancelling: m.GetCancelling(), Token: m.GetToken(),
-		SupersededBy: m.GetSupersededBy(), SupersededWhy: m.GetSupersededWhy(),
+		ID: m.GetId(), Subject: m.GetSubject(), What: m.GetWhat(), Phase: coordinatorapi.PhaseOf(m), Worker: m.GetWorker(),
+		ProposedBy: m.GetProposedBy(), ApprovedBy: m.GetApprovedBy(), PausedBy: m.GetPausedBy(), PausedWhy: m.GetPausedWhy(),
+		Cancelling: m.GetCancelling(), Token: m.GetToken(), SupersededBy: m.GetSupersededBy(), SupersededWhy: m.GetSupersededWhy(),
 	}
-	if err := json.Unmarshal(m.GetStatus(), &v.Status); err != nil {
-		return v, fmt.Errorf("read status of plan %s: %w", v.ID, err)
+	var err error
+	if v.Status, err = coordinatorapi.StatusOf(m); err != nil {
+		return v, err
 	}
 	if len(m.GetPlan()) > 0 {
 		p, err := plan.Parse(m.GetPlan())
@@ -69,19 +68,19 @@ func (v planView) progress() string {
 	switch {
 	case v.PausedBy != "":
 		return fmt.Sprintf("paused by %s: %s", v.PausedBy, v.PausedWhy)
-	case v.Phase == "proposed":
+	case v.Phase == plan.Proposed:
 		return "waiting for approval"
 	case v.Cancelling:
 		return "will stop before its next step; " + v.Status.String()
-	case v.Phase == "completed":
+	case v.Phase == plan.Completed:
 		return "all steps are done and verified"
 	case v.SupersededBy != "":
 		return fmt.Sprintf("superseded by plan %s (%s): holdfast plan watch %[1]s", shell.Quote(v.SupersededBy), v.SupersededWhy)
 	case v.SupersededWhy != "":
 		return fmt.Sprintf("abandoned, with nothing left to do (%s)", v.SupersededWhy)
-	case v.Phase == "cancelled" && v.Status.Note != "":
+	case v.Phase == plan.Cancelled && v.Status.Note != "":
 		return fmt.Sprintf("stopped at step %d of %d; %s", min(v.Status.Step+1, v.Status.Steps), v.Status.Steps, v.Status.Note)
-	case v.Phase == "abandoned" || v.Phase == "cancelled":
+	case v.Phase == plan.Abandoned || v.Phase == plan.Cancelled:
 		return fmt.Sprintf("stopped at step %d of %d", min(v.Status.Step+1, v.Status.Steps), v.Status.Steps)
 	default:
 		return v.Status.String()
@@ -110,51 +109,32 @@ func listByCoordinators(cmd *cobra.Command, _ []string) error {
 	t := &console.Table{Header: []string{"ID", "PHASE", "SUBJECT", "WHAT", "PROGRESS"}}
 	for _, e := range here {
 		list = append(list, planView{
-			ID: string(e.Plan.ID), Subject: e.Plan.Subject, What: e.Plan.What, Phase: stateOf(e), Token: e.Plan.Token(), Status: e.Status,
+			ID: string(e.Plan.ID), Subject: e.Plan.Subject, What: e.Plan.What, Phase: plan.Phase(stateOf(e)), Token: e.Plan.Token(),
+			Status: e.Status,
 		})
 	}
 	for _, v := range list {
-		t.Rows = append(t.Rows, []string{v.ID, v.Phase, v.Subject, v.What, v.progress()})
+		t.Rows = append(t.Rows, []string{v.ID, string(v.Phase), v.Subject, v.What, v.progress()})
 	}
 	return errors.Join(console.Emit(cmd, list, t, nil), err)
 }
 
 func listPlans(ctx context.Context, c *coordinatorapi.Client, all bool) ([]planView, error) {
-	list := []planView{}
-	for token := ""; ; {
-		page, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
-				return api.ListPlans(ctx, &v1.ListPlansRequest{Over: all, PageToken: token}, o...)
-			})
-		if err != nil {
-			return nil, err
-		}
-		for _, m := range page.GetPlans() {
-			v, err := planViewOf(m)
-			if err != nil {
-				return nil, err
-			}
-			list = append(list, v)
-		}
-		if token = page.GetNextPageToken(); token == "" {
-			return list, nil
-		}
+	messages, err := c.Plans(ctx, all)
+	list := make([]planView, len(messages))
+	for i := 0; i < len(list) && err == nil; i++ {
+		list[i], err = planViewOf(messages[i])
 	}
+	return list, err
 }
 
 func showByCoordinators(cmd *cobra.Command, args []string) error {
 	return connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-		m, err := getPlan(ctx, c, args[0])
+		m, err := c.Plan(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		return showPlan(cmd, m)
-	})
-}
-
-func getPlan(ctx context.Context, c *coordinatorapi.Client, id string) (*v1.Plan, error) {
-	return coordinatorapi.Call(ctx, c, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
-		return api.GetPlan(ctx, &v1.GetPlanRequest{Id: id}, o...)
 	})
 }
 
@@ -176,7 +156,7 @@ func printCoordinatorPlan(cmd *cobra.Command, m *v1.Plan, withHint bool) error {
 			return
 		}
 		fmt.Fprintln(out, v.progress())
-		if v.Phase == "proposed" && withHint {
+		if v.Phase == plan.Proposed && withHint {
 			fmt.Fprintf(out, "next: %s plan approve %s %s\n", console.Self(cmd), shell.Quote(v.ID), quotedConsent(v.ID, v.Token))
 		}
 	})
@@ -207,7 +187,7 @@ func coordinatorVerbRunner(verb agentapi.Verb, needsToken bool) func(*cobra.Comm
 func confirmCoordinatorPlan(cmd *cobra.Command, verb agentapi.Verb, id string) (string, error) {
 	var m *v1.Plan
 	err := connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) {
-		m, err = getPlan(ctx, c, id)
+		m, err = c.Plan(ctx, id)
 		return err
 	})
 	if err != nil {
@@ -252,10 +232,7 @@ var apiVerbs = map[agentapi.Verb]v1.ChangePlanRequest_Verb{
 }
 
 func changePlan(ctx context.Context, c *coordinatorapi.Client, id string, verb agentapi.Verb, token string) (planView, error) {
-	m, err := coordinatorapi.Call(ctx, c,
-		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
-			return api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: apiVerbs[verb], Token: token}, o...)
-		})
+	m, err := c.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: apiVerbs[verb], Token: token})
 	if err != nil {
 		return planView{}, err
 	}
@@ -276,7 +253,7 @@ func watchByCoordinators(cmd *cobra.Command, args []string) error {
 func planLinePrinter(out io.Writer, format string) func(planView) {
 	encoder, last := json.NewEncoder(out), ""
 	return func(v planView) {
-		line := v.Phase + ": " + v.progress()
+		line := string(v.Phase) + ": " + v.progress()
 		switch {
 		case line == last:
 		case format == "json":
@@ -288,50 +265,19 @@ func planLinePrinter(out io.Writer, format string) func(planView) {
 	}
 }
 
-// watchRetryDelay is the delay before trying another member.
-const watchRetryDelay = time.Second
-
 // watchPlan calls report whenever the plan changes. It returns fault.Precondition if the plan did not complete.
 func watchPlan(ctx context.Context, c *coordinatorapi.Client, id string, report func(planView)) error {
-	for {
-		for _, address := range c.Addresses(ctx) {
-			over, err := watchAt(ctx, c, address, id, report)
-			if over || ctx.Err() != nil || err != nil && !errors.Is(err, fault.Unavailable) {
-				return err
-			}
-		}
-		if !wait.For(ctx, watchRetryDelay) {
-			return ctx.Err()
-		}
-	}
-}
-
-func watchAt(ctx context.Context, c *coordinatorapi.Client, address, id string, report func(planView)) (over bool, err error) {
-	api, err := c.At(address)
-	if err != nil {
-		return false, err
-	}
-	stream, err := api.WatchPlans(ctx, &v1.WatchPlansRequest{Id: id})
-	if err != nil {
-		return false, fault.FromStatus(err)
-	}
-	for {
-		m, err := stream.Recv()
-		if err != nil {
-			return false, fault.FromStatus(err)
-		}
+	return c.WatchPlan(ctx, id, func(m *v1.Plan) (bool, error) {
 		v, err := planViewOf(m)
 		if err != nil {
 			return true, err
 		}
 		report(v)
-		switch v.Phase {
-		case "completed":
-			return true, nil
-		case "cancelled", "abandoned", "stopped":
+		if v.Phase == plan.Cancelled || v.Phase == plan.Abandoned || v.Phase == plan.Stopped {
 			return true, fault.New(fault.Precondition, "plan %s is %s: %s", id, v.Phase, v.progress())
 		}
-	}
+		return v.Phase == plan.Completed, nil
+	})
 }
 
 // planIDs provides shell completion for plan IDs.

@@ -3,11 +3,12 @@ package plancmd
 import (
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 )
 
 func TestFinishedPlanShowsItsResult(t *testing.T) {
-	status := executor.Status{Phase: executor.Running, Step: 1, Steps: 5, What: "wave", Forecast: 600}
+	status := executor.Status{Phase: plan.Running, Step: 1, Steps: 5, What: "wave", Forecast: 600}
 	for want, v := range map[string]planView{
 		"superseded by plan B (osd.3 is out): holdfast plan watch B": {
 			Phase: "abandoned", SupersededBy: "B", SupersededWhy: "osd.3 is out", Status: status,

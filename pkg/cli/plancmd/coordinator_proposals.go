@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
-	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
@@ -38,12 +38,9 @@ func PrintProposals(ctx context.Context, w io.Writer, status *statusapi.Status) 
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, proposalsTimeout)
 	defer cancel()
-	list, _ := coordinatorapi.Once(ctx, client,
-		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPlansResponse, error) {
-			return api.ListPlans(ctx, &v1.ListPlansRequest{}, o...)
-		})
-	for _, p := range list.GetPlans() {
-		if p.GetProposedBy() == fsm.Adviser && p.GetPhase() == string(fsm.Proposed) {
+	list, _ := client.Plans(ctx, false)
+	for _, p := range list {
+		if p.GetProposedBy() == fsm.Adviser && coordinatorapi.PhaseOf(p) == plan.Proposed {
 			fmt.Fprintf(w, "\nnote: a proposed plan would make more space usable (%s); review it with `holdfast plan show %s`\n",
 				p.GetWhat(), shell.Quote(p.GetId()))
 		}

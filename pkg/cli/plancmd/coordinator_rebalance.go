@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -94,7 +95,7 @@ func requestPlan(
 		if !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 			return m, err
 		}
-		if !wait.For(ctx, watchRetryDelay) {
+		if !wait.For(ctx, time.Second) {
 			return nil, err
 		}
 	}

@@ -186,9 +186,9 @@ func stateOf(e agentapi.Plan) string {
 	switch {
 	case e.Plan.Steps == nil && e.Error != "":
 		return "unreadable"
-	case e.Pausing && e.Status.Phase == executor.Running:
+	case e.Pausing && e.Status.Phase == plan.Running:
 		return "pausing"
-	case e.Cancelling && e.Status.Phase == executor.Running:
+	case e.Cancelling && e.Status.Phase == plan.Running:
 		return "cancelling"
 	default:
 		return string(e.Status.Phase)

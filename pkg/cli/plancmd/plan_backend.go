@@ -55,7 +55,7 @@ func listLocalPlans(cmd *cobra.Command) ([]agentapi.Plan, error) {
 // fetchCoordinatorPlan fetches a plan from the coordinators.
 func fetchCoordinatorPlan(cmd *cobra.Command, id string) (p plan.Plan, err error) {
 	err = connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-		m, err := getPlan(ctx, c, id)
+		m, err := c.Plan(ctx, id)
 		if err == nil {
 			p, err = plan.Parse(m.GetPlan())
 		}
@@ -100,10 +100,10 @@ func RunByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 	timeout, _ := cmd.Flags().GetDuration("timeout")
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
-	var phase string
+	var phase plan.Phase
 	err = wait.Until(ctx, handoverPollInterval, func() (bool, error) {
-		m, err := getPlan(ctx, client, string(p.ID))
-		phase = m.GetPhase()
+		m, err := client.Plan(ctx, string(p.ID))
+		phase = coordinatorapi.PhaseOf(m)
 		if errors.Is(err, fault.NotFound) {
 			return false, nil
 		}
@@ -118,10 +118,10 @@ func RunByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 		return err
 	}
 	verb := agentapi.Resume
-	if phase == "proposed" {
+	if phase == plan.Proposed {
 		verb = agentapi.Approve
 	}
-	if phase != "completed" {
+	if phase != plan.Completed {
 		if _, err := changePlan(ctx, client, string(p.ID), verb, token); err != nil {
 			return err
 		}

@@ -136,7 +136,7 @@ func (l *localPlans) Do(ctx context.Context, id plan.ID, v agentapi.Verb, token 
 	}
 	after, err := records.Find(e.Plan.ID)
 	if errors.Is(err, fault.NotFound) { // a proposal that was withdrawn
-		e.Status.Phase = executor.Ended
+		e.Status.Phase = plan.Cancelled
 		return agentPlanOf(e), nil
 	}
 	return agentPlanOf(after), err
@@ -147,7 +147,7 @@ func (l *localPlans) abandon(ctx context.Context, e ledger.Entry, token string) 
 	if !ledger.Approved(e.Plan, token) {
 		return fault.New(fault.Denied, "the token %q does not match the plan: it must be %s", token, e.Plan.Token())
 	}
-	if e.Status.Phase == executor.Proposed {
+	if e.Status.Phase == plan.Proposed {
 		return l.machine.Ledger.Ask(e.Plan.ID, journal.WishCancel)
 	}
 	unlock, err := journal.Lock(l.machine.Ledger.Dir)
@@ -171,7 +171,7 @@ func (l *localPlans) Watch(ctx context.Context, id plan.ID, report func(executor
 			return executor.Status{}, err
 		}
 		report(e.Status)
-		if !e.Status.Phase.Moves() && e.Status.Phase != executor.Proposed {
+		if !e.Status.Phase.Moves() && e.Status.Phase != plan.Proposed {
 			return e.Status, nil
 		}
 		select {
@@ -350,7 +350,7 @@ func planWatch() *cobra.Command {
 				}
 				last = text
 			})
-			if err != nil || end.Phase == executor.Succeeded {
+			if err != nil || end.Phase == plan.Completed {
 				return err
 			}
 			return ReportFinalState(cmd, plan.Plan{ID: end.Plan}, end)

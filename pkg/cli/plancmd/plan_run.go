@@ -132,12 +132,12 @@ func printPlanDone(cmd *cobra.Command, p plan.Plan) error {
 // ReportFinalState reports the final state of a plan.
 func ReportFinalState(cmd *cobra.Command, p plan.Plan, s executor.Status) error {
 	switch s.Phase {
-	case executor.Succeeded:
+	case plan.Completed:
 		return printPlanDone(cmd, p)
-	case executor.Failed:
+	case plan.Stopped:
 		return fault.New(fault.Precondition, "plan %s has stopped: %s; fix the cause, then run %s plan resume %s",
 			p.ID, s.Error, console.Self(cmd), shell.Quote(string(p.ID)))
-	case executor.GivenUp:
+	case plan.Abandoned:
 		return fault.New(fault.Aborted, "plan %s is %s: create a new plan", p.ID, s)
 	default:
 		return fault.New(fault.Aborted, "plan %s is %s; to continue it, run %s plan resume %s", p.ID, s, console.Self(cmd),
@@ -189,7 +189,7 @@ func runPlanLocally(cmd *cobra.Command, k *planManager, p plan.Plan, approved bo
 	if err := k.machine.Run(cmd.Context(), p.ID, PlanProgressPrinter(cmd)); err != nil {
 		return err
 	}
-	return ReportFinalState(cmd, p, executor.Status{Phase: executor.Succeeded})
+	return ReportFinalState(cmd, p, executor.Status{Phase: plan.Completed})
 }
 
 // approvePlanLocally approves a plan. An abandoned plan is first proposed again.
@@ -221,7 +221,7 @@ func (k *planManager) isApproved(ctx context.Context, id plan.ID) (bool, error) 
 	}
 	for _, e := range list {
 		if e.Plan.ID == id {
-			return e.Status.Phase != executor.Proposed && e.Status.Phase != executor.GivenUp, nil
+			return e.Status.Phase != plan.Proposed && e.Status.Phase != plan.Abandoned, nil
 		}
 	}
 	return false, nil

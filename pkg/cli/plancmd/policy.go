@@ -164,7 +164,7 @@ func runPolicyApply(cmd *cobra.Command, args []string) error {
 	}
 	dry, _ := cmd.Flags().GetBool("dry-run")
 	return connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-		now, err := ListPolicies(ctx, c)
+		now, err := c.Policies(ctx)
 		if err != nil {
 			return err
 		}
@@ -207,32 +207,12 @@ func policyMessage(name string, p *policySpec) (*v1.Policy, error) {
 	return &v1.Policy{Name: name, Spec: data, Approves: p.Approves}, nil
 }
 
-// ListPolicies returns the placement policies by name.
-func ListPolicies(ctx context.Context, c *coordinatorapi.Client) (map[string]*v1.Policy, error) {
-	all := map[string]*v1.Policy{}
-	for token := ""; ; {
-		page, err := coordinatorapi.Call(ctx, c,
-			func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.ListPoliciesResponse, error) {
-				return api.ListPolicies(ctx, &v1.ListPoliciesRequest{PageToken: token}, o...)
-			})
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range page.GetPolicies() {
-			all[p.GetName()] = p
-		}
-		if token = page.GetNextPageToken(); token == "" {
-			return all, nil
-		}
-	}
-}
-
 func policyShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show", Short: "Show the policies, in the format of \"policy apply\"", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
-				all, err := ListPolicies(ctx, c)
+				all, err := c.Policies(ctx)
 				if err != nil {
 					return err
 				}

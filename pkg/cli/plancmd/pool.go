@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/cli/calccmd"
@@ -282,7 +283,7 @@ func FollowPlan(cmd *cobra.Command, m *v1.Plan) error {
 		return err
 	}
 	defer client.Close()
-	if m.GetPhase() == "proposed" {
+	if coordinatorapi.PhaseOf(m) == plan.Proposed {
 		if _, err := changePlan(cmd.Context(), client, m.GetId(), agentapi.Approve, m.GetToken()); err != nil {
 			return err
 		}

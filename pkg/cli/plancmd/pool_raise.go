@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 )
 
@@ -93,7 +92,7 @@ func followRunningRaise(cmd *cobra.Command, wait bool) (*planView, error) {
 		return err
 	})
 	i := slices.IndexFunc(list, func(v planView) bool {
-		return v.Subject == pools.SubjectCopies && v.PausedBy == "" && (v.Phase == string(fsm.Approved) || v.Phase == string(fsm.Running))
+		return v.Subject == pools.SubjectCopies && v.PausedBy == "" && v.Phase.Moves()
 	})
 	if err != nil || i < 0 {
 		return nil, err

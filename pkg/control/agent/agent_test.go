@@ -137,7 +137,7 @@ func await(t *testing.T, what string, is func() bool) {
 	t.Fatal("it never came to be that ", what)
 }
 
-func (l *life) phase(t *testing.T, id plan.ID) executor.Phase {
+func (l *life) phase(t *testing.T, id plan.ID) plan.Phase {
 	t.Helper()
 	list, err := l.client.Plans(t.Context())
 	if err != nil {
@@ -157,7 +157,7 @@ func (l *life) work(t *testing.T, p plan.Plan) {
 	for range p.Steps {
 		l.worker.gate <- nil
 	}
-	await(t, "the plan is done", func() bool { return l.phase(t, p.ID) == executor.Succeeded })
+	await(t, "the plan is done", func() bool { return l.phase(t, p.ID) == plan.Completed })
 }
 
 func made(t *testing.T, name string) (stack.Stack, plan.Plan) {
@@ -191,7 +191,7 @@ func TestOnlyWhatWasApprovedIsRun(t *testing.T) {
 	dir := t.TempDir()
 	l := begin(t, dir)
 	s, p := made(t, "media")
-	if got, err := l.client.Propose(t.Context(), p); err != nil || got.Status.Phase != executor.Proposed {
+	if got, err := l.client.Propose(t.Context(), p); err != nil || got.Status.Phase != plan.Proposed {
 		t.Fatal(got, err)
 	}
 	for _, token := range []string{"", "D1", string(p.ID), "yes"} {
@@ -259,18 +259,18 @@ func TestAnAgentGoesOnWithWhatTheOneBeforeItHadBegun(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.worker.gate <- nil
-	await(t, "it is paused", func() bool { return l.phase(t, p.ID) == executor.Held })
+	await(t, "it is paused", func() bool { return l.phase(t, p.ID) == plan.Paused })
 	l.end()
 
 	l = begin(t, dir)
-	if got := l.phase(t, p.ID); got != executor.Held {
+	if got := l.phase(t, p.ID); got != plan.Paused {
 		t.Fatalf("a pause does not outlive the agent: %s", got)
 	}
 	if _, err := l.client.Do(t.Context(), p.ID, agentapi.Resume, ""); err != nil {
 		t.Fatal(err)
 	}
 	l.worker.gate <- errors.New("the disk has died")
-	await(t, "it has stopped", func() bool { return l.phase(t, p.ID) == executor.Failed })
+	await(t, "it has stopped", func() bool { return l.phase(t, p.ID) == plan.Stopped })
 	s, err := l.client.Status(t.Context())
 	if err != nil || len(s.Checks) != 1 || s.Checks[0].Code != "HF-PLAN-STOPPED" || !strings.Contains(s.Checks[0].Message, "has died") {
 		t.Fatalf("%+v, %v", s, err)
@@ -285,7 +285,7 @@ func TestAnAgentGoesOnWithWhatTheOneBeforeItHadBegun(t *testing.T) {
 		l.worker.gate <- nil
 	}
 	watching.Wait()
-	if err != nil || last.Phase != executor.Succeeded {
+	if err != nil || last.Phase != plan.Completed {
 		t.Fatalf("%+v, %v", last, err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
@@ -65,7 +65,7 @@ func planChecks(p agentapi.Plan) []health.Check {
 	switch {
 	case p.Error != "":
 		check.Message = fmt.Sprintf("plan %s cannot be read: %s", p.Plan.ID, p.Error)
-	case p.Status.Phase == executor.Failed:
+	case p.Status.Phase == plan.Stopped:
 		check.Message = fmt.Sprintf("plan %s of %s has stopped: %s", p.Plan.ID, p.Plan.Subject, p.Status.Error)
 		check.Action = fmt.Sprintf("fix the cause, then run holdfast plan resume %s; if the cause cannot be fixed, run holdfast plan abandon %s",
 			shell.Quote(string(p.Plan.ID)), shell.Quote(string(p.Plan.ID)))

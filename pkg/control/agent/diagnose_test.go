@@ -279,7 +279,7 @@ func TestTheMonitorLooksAsksAndScrubs(t *testing.T) {
 	l := begin(t, dir)
 	l.Propose(m.Sight())
 	list, err := l.client.Plans(t.Context())
-	if err != nil || len(list) != 2 || list[1].Status.Phase != executor.Proposed ||
+	if err != nil || len(list) != 2 || list[1].Status.Phase != plan.Proposed ||
 		!slices.Equal(list[1].Plan.Of(plan.Take), []plan.DiskID{"D9"}) {
 		t.Fatalf("%v, %v", list, err)
 	}

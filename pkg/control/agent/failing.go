@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
@@ -272,7 +271,7 @@ func (a *Agent) proposeRemoval(ctx context.Context, id int, p osdDisk, what trou
 		return asked, err
 	}
 	if slices.ContainsFunc(plans, func(e ledger.Entry) bool {
-		return e.Plan.Subject == subject && !e.Status.Phase.Final() && e.Status.Phase != executor.Proposed
+		return e.Plan.Subject == subject && !e.Status.Phase.Final() && e.Status.Phase != plan.Proposed
 	}) {
 		return asked, nil // an approved plan already handles it
 	}

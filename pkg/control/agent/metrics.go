@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/disk/smart"
@@ -140,7 +141,7 @@ func collectPlan(v metrics.Values, s executor.Status, subject string) {
 	}
 	id := string(s.Plan)
 	var phases []string
-	for _, p := range []executor.Phase{executor.Proposed, executor.Waiting, executor.Running, executor.Failed, executor.Ended, executor.Held} {
+	for _, p := range []plan.Phase{plan.Proposed, plan.Waiting, plan.Running, plan.Stopped, plan.Cancelled, plan.Paused} {
 		phases = append(phases, string(p))
 	}
 	v.OneHot(descPlan, string(s.Phase), phases, id, subject)

@@ -46,7 +46,7 @@ func (a *Agent) Take(ctx context.Context, o Order) (agentapi.Plan, error) {
 	a.set(func() { delete(a.refused, o.ID) })
 	e, err := a.Ledger.Find(o.ID)
 	if errors.Is(err, fault.NotFound) && o.Do == agentapi.Cancel {
-		return agentapi.Plan{Status: executor.Status{Plan: o.ID, Phase: executor.Ended}}, nil
+		return agentapi.Plan{Status: executor.Status{Plan: o.ID, Phase: plan.Cancelled}}, nil
 	}
 	if err != nil {
 		return agentapi.Plan{}, err
@@ -105,7 +105,7 @@ func (a *Agent) resume(e ledger.Entry) error {
 	if err := a.Ledger.Resume(e.Plan.ID); err != nil {
 		return err
 	}
-	if e.Status.Phase == executor.Running || e.Status.Phase == executor.Waiting {
+	if e.Status.Phase == plan.Running || e.Status.Phase == plan.Waiting {
 		return nil
 	}
 	return a.Ledger.Again(e.Plan.ID, a.Now())
@@ -116,7 +116,7 @@ func (a *Agent) abandon(ctx context.Context, e ledger.Entry, token string) error
 	if !ledger.Approved(e.Plan, token) {
 		return fault.New(fault.Denied, "the token %q does not match the plan: it must be %s", token, e.Plan.Token())
 	}
-	if e.Status.Phase == executor.Proposed {
+	if e.Status.Phase == plan.Proposed {
 		return a.Ledger.Ask(e.Plan.ID, journal.WishCancel)
 	}
 	a.mu.Lock()

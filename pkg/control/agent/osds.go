@@ -234,7 +234,7 @@ func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {
 		return agentapi.Plan{}, err
 	}
 	if want.DryRun {
-		return agentapi.Plan{Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed, Steps: len(p.Steps)}}, nil
+		return agentapi.Plan{Plan: p, Status: executor.Status{Plan: p.ID, Phase: plan.Proposed, Steps: len(p.Steps)}}, nil
 	}
 	// A repeated command follows the plan of the first. A second plan would wait for that one, and then stop because it is stale.
 	plans, err := a.Ledger.List()
@@ -242,7 +242,7 @@ func (a *Agent) planOSD(r *http.Request) (agentapi.Plan, error) {
 		return agentapi.Plan{}, err
 	}
 	for _, e := range plans {
-		willRun := (e.Status.Phase == executor.Running || e.Status.Phase == executor.Waiting) && !e.Cancelling
+		willRun := (e.Status.Phase == plan.Running || e.Status.Phase == plan.Waiting) && !e.Cancelling
 		if isStale := !e.Touched && e.Plan.Parent != p.Parent; willRun && !isStale && hasSameSteps(e.Plan, p) {
 			return a.view(e), nil
 		}

@@ -219,7 +219,7 @@ func TestForOSDsWhoseDisksHaveGrownAPlanIsProposed(t *testing.T) {
 		})
 		cancel()
 		all.Wait()
-		if list := proposals(); len(list) != 1 || list[0].Plan.Subject != "osd 2" || list[0].Status.Phase != executor.Proposed {
+		if list := proposals(); len(list) != 1 || list[0].Plan.Subject != "osd 2" || list[0].Status.Phase != plan.Proposed {
 			t.Errorf("%+v", list)
 		}
 		if s, err := a.Status(); err != nil || len(s.Proposed) != 1 || s.Proposed[0].What != "grow" || len(s.Checks) > 0 {

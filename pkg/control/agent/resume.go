@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
@@ -54,7 +53,7 @@ func (a *Agent) retryFailedPlans(t *retrySchedule, i disk.Inventory, named map[s
 	}
 	var errs []error
 	for _, e := range plans {
-		if e.Err == nil && e.Status.Phase == executor.Failed && osd.Makes(e.Plan) && slices.ContainsFunc(e.Plan.Disks, selected) &&
+		if e.Err == nil && e.Status.Phase == plan.Stopped && osd.Makes(e.Plan) && slices.ContainsFunc(e.Plan.Disks, selected) &&
 			t.due(e.Plan.ID, now) {
 			errs = append(errs, a.retryPlan(e))
 		}

@@ -50,7 +50,7 @@ func TestAnOSDThatAnErrorHasStoppedIsTriedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if rests := e.Status.Phase == executor.Failed; rests != want {
+		if rests := e.Status.Phase == plan.Stopped; rests != want {
 			t.Errorf("%s (%s) rests: %v, want %v", e.Plan.Subject, e.Plan.Steps[0].Kind, rests, want)
 		}
 	}

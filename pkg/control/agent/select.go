@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
@@ -213,7 +212,7 @@ func (a *Agent) takeOrLeave(ctx context.Context, d storage.Disk, plans []ledger.
 		one.Why, one.Pending = becomes, true
 	case last.Status.Phase.Moves():
 		one.Why, one.Pending = becomes, true
-	case last.Status.Phase == executor.Succeeded && osd.Makes(last.Plan):
+	case last.Status.Phase == plan.Completed && osd.Makes(last.Plan):
 	default:
 		one.Why = "an earlier plan used this disk, so it is not used automatically: run `holdfast osd prepare` to create an OSD on it"
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
@@ -76,11 +75,11 @@ func (a *Agent) view(e ledger.Entry) agentapi.Plan {
 	}
 	if e.Err != nil {
 		p.Error = e.Err.Error()
-	} else if p.Status.Phase == executor.Ended {
+	} else if p.Status.Phase == plan.Cancelled {
 		p.Status.Note = osd.DescribeCancelled(e.Plan, p.Status.Step)
 	}
 	if err := a.refused[e.Plan.ID]; err != nil && !p.Status.Phase.Final() && p.Status.Error == "" {
-		p.Status.Phase, p.Status.Error = executor.Failed, err.Error() // the plan failed to start
+		p.Status.Phase, p.Status.Error = plan.Stopped, err.Error() // the plan failed to start
 	}
 	return p
 }
@@ -138,7 +137,7 @@ func (a *Agent) watch(w http.ResponseWriter, r *http.Request) {
 
 // isDoneOrWaiting reports whether an approved plan is finished or waits for an administrator.
 func isDoneOrWaiting(p agentapi.Plan) bool {
-	return !p.Status.Phase.Moves() && p.Status.Phase != executor.Proposed
+	return !p.Status.Phase.Moves() && p.Status.Phase != plan.Proposed
 }
 
 // Status returns the data that `holdfast agent status` shows.
@@ -157,7 +156,7 @@ func (a *Agent) Status() (agentapi.Status, error) {
 		Generation: i.Generation, Scanned: i.Scanned, Checks: a.checks(list), Partial: partial,
 	}
 	for _, e := range list {
-		if e.Err == nil && e.Status.Phase == executor.Proposed {
+		if e.Err == nil && e.Status.Phase == plan.Proposed {
 			s.Proposed = append(s.Proposed, agentapi.Proposal{ID: e.Plan.ID, Subject: e.Plan.Subject, What: e.Plan.What})
 		}
 	}

@@ -105,7 +105,7 @@ const consentLife = time.Hour
 func owesBalancing(s *fsm.State) bool {
 	var promised, kept time.Time
 	for _, e := range s.Plans {
-		if e.Phase == fsm.Completed && osd.IncludesBalancing(e.Plan) && e.Ended.After(promised) {
+		if e.Phase == plan.Completed && osd.IncludesBalancing(e.Plan) && e.Ended.After(promised) {
 			promised = e.Ended
 		}
 		if e.Subject() == rebalance.Subject && e.Approval != nil && e.Approval.At.After(kept) {
@@ -126,15 +126,15 @@ func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessag
 			own, same := e.By == fsm.Adviser, e.Plan.Parent == p.Parent
 			switch {
 			case e.Subject() != p.Subject:
-			case own && e.Phase == fsm.Proposed && (!same || underestimatesData(e.Plan, p)):
+			case own && e.Phase == plan.Proposed && (!same || underestimatesData(e.Plan, p)):
 				commands = append(commands, &fsm.Cancel{Plan: id, Own: true})
 				replaces = replaces || same
 			case same && !e.Over():
 				wanted = false
-				if own && e.Phase == fsm.Proposed {
+				if own && e.Phase == plan.Proposed {
 					approval = &fsm.Approve{Plan: id, Token: e.Plan.Token()}
 				}
-			case same && own && e.Phase != fsm.Completed:
+			case same && own && e.Phase != plan.Completed:
 				refused = true
 			}
 		}

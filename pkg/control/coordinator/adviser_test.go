@@ -32,15 +32,15 @@ func TestTheAdviserProposesOnceForEachStateAndApprovesNothing(t *testing.T) {
 		p, err = p.Seal(1)
 		return p, data, err
 	}
-	expect := func(when string, want ...fsm.Phase) (waiting plan.ID) {
+	expect := func(when string, want ...plan.Phase) (waiting plan.ID) {
 		t.Helper()
 		if err := a.advise(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		var phases []fsm.Phase
+		var phases []plan.Phase
 		for id, e := range log.state.Plans {
 			phases = append(phases, e.Phase)
-			if e.Phase == fsm.Proposed {
+			if e.Phase == plan.Proposed {
 				waiting = id
 			}
 		}
@@ -50,20 +50,20 @@ func TestTheAdviserProposesOnceForEachStateAndApprovesNothing(t *testing.T) {
 		}
 		return waiting
 	}
-	expect("at first", fsm.Proposed)
-	id := expect("a while later", fsm.Proposed)
+	expect("at first", plan.Proposed)
+	id := expect("a while later", plan.Proposed)
 	response, err := log.Apply(t.Context(), fsm.NewCommand("admin", "", time.Now(), &fsm.Cancel{Plan: id}))
 	if err != nil || response.Err() != nil {
 		t.Fatal(err, response.Err())
 	}
-	expect("after a user has cancelled it", fsm.Cancelled)
+	expect("after a user has cancelled it", plan.Cancelled)
 	state++
-	expect("after the cluster has changed", fsm.Cancelled, fsm.Proposed)
+	expect("after the cluster has changed", plan.Cancelled, plan.Proposed)
 	checks += 2 << 30
-	id = expect("after much data was written", fsm.Cancelled, fsm.Cancelled, fsm.Proposed)
+	id = expect("after much data was written", plan.Cancelled, plan.Cancelled, plan.Proposed)
 	if bytes := log.state.Plans[id].Plan.Sync; bytes < 2*storage.GiB {
 		t.Errorf("the waiting plan claims to move %s", bytes)
 	}
 	state, needed = state+1, false
-	expect("after the cluster was balanced", fsm.Cancelled, fsm.Cancelled, fsm.Cancelled)
+	expect("after the cluster was balanced", plan.Cancelled, plan.Cancelled, plan.Cancelled)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 )
@@ -50,7 +51,7 @@ func (s *Server) planChecks() (list []check) {
 	s.log.View(func(state *fsm.State) {
 		for _, id := range slices.Sorted(maps.Keys(state.Plans)) {
 			switch e := state.Plans[id]; {
-			case e.Phase == fsm.Stopped:
+			case e.Phase == plan.Stopped:
 				add(codes.PlanStopped, "plan %s: %s", id, e.Status())
 			case e.Held() && e.Pause != nil && e.Pause.By == fsm.Coordinator:
 				add(codes.PlanWaits, "plan %s is waiting: %s", id, e.Pause.Why)

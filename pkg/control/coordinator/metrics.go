@@ -73,8 +73,8 @@ func (s *Server) collect(v metrics.Values) {
 
 // collectPlans collects the number of plans in each phase, and the progress of running plans.
 func (s *Server) collectPlans(v metrics.Values) {
-	phases := map[fsm.Phase]float64{
-		fsm.Proposed: 0, fsm.Approved: 0, fsm.Running: 0, fsm.Stopped: 0, fsm.Cancelled: 0, fsm.Completed: 0, fsm.Abandoned: 0,
+	phases := map[plan.Phase]float64{
+		plan.Proposed: 0, plan.Approved: 0, plan.Running: 0, plan.Stopped: 0, plan.Cancelled: 0, plan.Completed: 0, plan.Abandoned: 0,
 	}
 	type atWork struct {
 		plan    plan.Plan
@@ -85,7 +85,7 @@ func (s *Server) collectPlans(v metrics.Values) {
 	s.log.View(func(state *fsm.State) {
 		for _, e := range state.Plans {
 			phases[e.Phase]++
-			if e.Phase == fsm.Running {
+			if e.Phase == plan.Running {
 				list = append(list, atWork{e.Plan, e.Subject(), append([]executor.Record(nil), e.Records...)})
 			}
 		}

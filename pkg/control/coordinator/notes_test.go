@@ -10,7 +10,7 @@ import (
 
 func TestNoteNamesWhatAPlanWaitsFor(t *testing.T) {
 	state := newMemory().state
-	e := &fsm.Entry{Node: "n1", Phase: fsm.Approved, Plan: plan.Plan{Steps: []plan.Step{{Executor: "agent/n1"}}}}
+	e := &fsm.Entry{Node: "n1", Phase: plan.Approved, Plan: plan.Plan{Steps: []plan.Step{{Executor: "agent/n1"}}}}
 	state.Plans["waiting"], state.Nodes["n1"] = e, fsm.Node{}
 	if note := noteOn(state, e); note != "" {
 		t.Errorf("a plan that can start has the note %q", note)

@@ -241,10 +241,10 @@ func (s *Server) changedPlans(ctx context.Context, id plan.ID, sent map[plan.ID]
 
 // noteOn explains why an unfinished plan does not move, or returns "".
 func noteOn(state *fsm.State, e *fsm.Entry) string {
-	if e.Phase == fsm.Cancelled && !e.Over() {
+	if e.Phase == plan.Cancelled && !e.Over() {
 		return osd.DescribeCancelled(e.Plan, e.Status().Step)
 	}
-	if e.Phase != fsm.Approved && e.Phase != fsm.Running || e.Pause != nil || e.Lease != nil || e.Worker() == fsm.Coordinator {
+	if e.Phase != plan.Approved && e.Phase != plan.Running || e.Pause != nil || e.Lease != nil || e.Worker() == fsm.Coordinator {
 		return ""
 	}
 	if why := state.Nodes[e.Node].Maintenance; why != "" {

@@ -62,7 +62,7 @@ func (w *Worker) checkPlan(ctx context.Context, e fsm.Entry, was planCheck) (pla
 	case e.Cancel:
 		_, err := w.apply(ctx, &fsm.Cancel{Plan: e.Plan.ID})
 		return planCheck{}, err
-	case w.Replanner == nil, e.Phase == fsm.Cancelled, e.Pause != nil && e.Pause.By != fsm.Coordinator:
+	case w.Replanner == nil, e.Phase == plan.Cancelled, e.Pause != nil && e.Pause.By != fsm.Coordinator:
 		return planCheck{}, nil
 	}
 	stale, err := w.Replanner.Stale(ctx, e.Plan, e.Records)

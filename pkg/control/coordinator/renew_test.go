@@ -53,7 +53,7 @@ func TestAStepThatWaitsForEverIsCancelled(t *testing.T) {
 		p := approved(t, m, "placement", 2)
 		worker(t, m, 0, waiting(o))
 		time.Sleep(24 * time.Hour)
-		if phase, _ := m.phase(p.ID); phase != fsm.Running || o.ended() != 0 {
+		if phase, _ := m.phase(p.ID); phase != plan.Running || o.ended() != 0 {
 			t.Fatalf("it is %s, finished %d times", phase, o.ended())
 		}
 		m.do(t, &fsm.Cancel{Plan: p.ID})
@@ -62,7 +62,7 @@ func TestAStepThatWaitsForEverIsCancelled(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		m.lead(2) // the next leader must not clean up again: later changes are the user's
 		time.Sleep(time.Hour)
-		if phase, _ := m.phase(p.ID); phase != fsm.Cancelled || o.ended() != 1 {
+		if phase, _ := m.phase(p.ID); phase != plan.Cancelled || o.ended() != 1 {
 			t.Errorf("it is %s, finished %d times", phase, o.ended())
 		}
 		m.do(t, &fsm.Abandon{Plan: p.ID})
@@ -71,9 +71,9 @@ func TestAStepThatWaitsForEverIsCancelled(t *testing.T) {
 
 // TestWhatALeaderHasBegunIsFinishedByTheNextOne pauses or cancels a plan whose leader is gone.
 func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
-	for want, b := range map[fsm.Phase]func(plan.ID) fsm.Body{
-		fsm.Running:   func(id plan.ID) fsm.Body { return &fsm.PausePlan{Plan: id, Why: "let me look"} },
-		fsm.Cancelled: func(id plan.ID) fsm.Body { return &fsm.Cancel{Plan: id} },
+	for want, b := range map[plan.Phase]func(plan.ID) fsm.Body{
+		plan.Running:   func(id plan.ID) fsm.Body { return &fsm.PausePlan{Plan: id, Why: "let me look"} },
+		plan.Cancelled: func(id plan.ID) fsm.Body { return &fsm.Cancel{Plan: id} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, o := newMemory(), &other{}
@@ -88,7 +88,7 @@ func TestWhatALeaderHasBegunIsFinishedByTheNextOne(t *testing.T) {
 			o.mu.Unlock()
 			m.lead(2)
 			time.Sleep(5 * time.Minute)
-			if phase, _ := m.phase(p.ID); phase != fsm.Running {
+			if phase, _ := m.phase(p.ID); phase != plan.Running {
 				t.Errorf("before it is finished it is %s", phase)
 			}
 			o.mu.Lock()
@@ -115,7 +115,7 @@ func TestAPlanThatTakesLongToMakeKeepsNoOtherBack(t *testing.T) {
 		time.Sleep(time.Minute)
 		pool := approved(t, m, "pool vms", 1)
 		time.Sleep(10 * time.Minute)
-		if phase, _ := m.phase(pool.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(pool.ID); phase != plan.Completed {
 			t.Errorf("the plan for the pool is %s", phase)
 		}
 		m.lead(0)
@@ -125,7 +125,7 @@ func TestAPlanThatTakesLongToMakeKeepsNoOtherBack(t *testing.T) {
 		o.mu.Unlock()
 		m.lead(2)
 		time.Sleep(time.Minute)
-		if phase, _ := m.phase(p.ID); phase != fsm.Abandoned || o.made != 2 {
+		if phase, _ := m.phase(p.ID); phase != plan.Abandoned || o.made != 2 {
 			t.Errorf("the next leader has made it %s, planned anew %d times", phase, o.made)
 		}
 	})

@@ -131,7 +131,7 @@ func (w *Worker) termContext(ctx context.Context, term uint64) (context.Context,
 
 // isRunnable reports whether a plan is approved, and neither paused nor cancelled.
 func isRunnable(e *fsm.Entry) bool {
-	return (e.Phase == fsm.Approved || e.Phase == fsm.Running) && e.Pause == nil && !e.Cancel
+	return (e.Phase == plan.Approved || e.Phase == plan.Running) && e.Pause == nil && !e.Cancel
 }
 
 // lastCheck returns the last check of a plan.
@@ -259,7 +259,7 @@ func (w *Worker) guard(ctx context.Context) error {
 	pauses, remedies := map[plan.ID]*fsm.Pause{}, map[plan.ID]bool{}
 	w.Log.View(func(s *fsm.State) {
 		for id, e := range s.Plans {
-			if e.Held() && e.Worker() == fsm.Coordinator && e.Phase != fsm.Stopped && e.Phase != fsm.Cancelled &&
+			if e.Held() && e.Worker() == fsm.Coordinator && e.Phase != plan.Stopped && e.Phase != plan.Cancelled &&
 				(e.Pause == nil || e.Pause.By == fsm.Coordinator) {
 				pauses[id], remedies[id] = e.Pause, pools.Grows(e.Plan)
 			}

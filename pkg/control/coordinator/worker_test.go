@@ -76,7 +76,7 @@ func (m *memory) do(t *testing.T, b fsm.Body) {
 	}
 }
 
-func (m *memory) phase(id plan.ID) (phase fsm.Phase, pause string) {
+func (m *memory) phase(id plan.ID) (phase plan.Phase, pause string) {
 	m.View(func(s *fsm.State) {
 		if e, ok := s.Plans[id]; ok {
 			phase = e.Phase
@@ -170,14 +170,14 @@ func TestPlansOfDifferentSubjectsRunBesideEachOther(t *testing.T) {
 		long, short := approved(t, m, "placement", 10), approved(t, m, "pool vms", 1)
 		worker(t, m, time.Hour, nil)
 		time.Sleep(90 * time.Minute)
-		if phase, _ := m.phase(short.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(short.ID); phase != plan.Completed {
 			t.Errorf("the short plan is %s", phase)
 		}
-		if phase, _ := m.phase(long.ID); phase != fsm.Running {
+		if phase, _ := m.phase(long.ID); phase != plan.Running {
 			t.Errorf("the long plan is %s", phase)
 		}
 		time.Sleep(9 * time.Hour)
-		if phase, _ := m.phase(long.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(long.ID); phase != plan.Completed {
 			t.Errorf("the long plan is %s", phase)
 		}
 	})
@@ -192,7 +192,7 @@ func TestAPlanThatNobodyKnowsToDoStops(t *testing.T) {
 		time.Sleep(time.Hour)
 		var term uint64
 		m.View(func(s *fsm.State) { term = s.Term })
-		if phase, _ := m.phase(p.ID); phase != fsm.Stopped || term != first {
+		if phase, _ := m.phase(p.ID); phase != plan.Stopped || term != first {
 			t.Errorf("it is %s after %d leases", phase, 1+term-first)
 		}
 	})
@@ -215,7 +215,7 @@ func TestAPlanGoesFromTheCoordinatorToANode(t *testing.T) {
 		time.Sleep(time.Hour)
 		var who string
 		m.View(func(s *fsm.State) { who = s.Plans[p.ID].Worker() })
-		if phase, _ := m.phase(p.ID); phase != fsm.Running || who != "n1" || begun() != 1 {
+		if phase, _ := m.phase(p.ID); phase != plan.Running || who != "n1" || begun() != 1 {
 			t.Errorf("it is %s at %s after %d steps", phase, who, begun())
 		}
 	})
@@ -253,7 +253,7 @@ func TestPlansRestWhileThereIsTrouble(t *testing.T) {
 		}
 		m.do(t, &fsm.Resume{Plan: p.ID})
 		time.Sleep(time.Hour)
-		if phase, _ := m.phase(p.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(p.ID); phase != plan.Completed {
 			t.Errorf("the plan is %s", phase)
 		}
 	})
@@ -272,7 +272,7 @@ func TestWhoLeadsNoMoreWorksNoMore(t *testing.T) {
 		}
 		m.lead(2)
 		time.Sleep(3 * time.Hour)
-		if phase, _ := m.phase(p.ID); phase != fsm.Completed || begun() != 3 {
+		if phase, _ := m.phase(p.ID); phase != plan.Completed || begun() != 3 {
 			t.Errorf("the plan is %s after %d steps", phase, begun())
 		}
 	})
@@ -368,7 +368,7 @@ func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
 		o.why = "osd.3 is out"
 		o.mu.Unlock()
 		time.Sleep(5 * time.Hour)
-		if phase, _ := m.phase(p.ID); phase != fsm.Running || begun() != 2 {
+		if phase, _ := m.phase(p.ID); phase != plan.Running || begun() != 2 {
 			t.Errorf("while copies are missing the plan is %s after %d steps", phase, begun())
 		}
 		mu.Lock()
@@ -377,7 +377,7 @@ func TestAStalePlanIsSupersededOnceTheTroubleIsOver(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		was, _ := m.phase(p.ID)
 		is, _ := m.phase(next.ID)
-		if was != fsm.Abandoned || is != fsm.Completed || o.from != 1 {
+		if was != plan.Abandoned || is != plan.Completed || o.from != 1 {
 			t.Errorf("the old plan is %s, the new one %s, planned from step %d", was, is, o.from)
 		}
 	})
@@ -393,7 +393,7 @@ func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
 		o.set("osd.3 is out", fault.New(fault.Precondition, "this cannot be done to its end: add space first"))
 		worker(t, m, time.Minute, func(w *Worker) { w.Replanner = o })
 		time.Sleep(24 * time.Hour)
-		if phase, _ := m.phase(pool.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(pool.ID); phase != plan.Completed {
 			t.Errorf("the plan for the pool is %s", phase)
 		}
 		if o.made > 24*60 {
@@ -411,7 +411,7 @@ func TestAPlanThatCannotBePlannedAnewKeepsNoOtherBack(t *testing.T) {
 		o.set("osd.3 is out", nil)
 		time.Sleep(10 * time.Minute)
 		was, _ := m.phase(p.ID)
-		if is, _ := m.phase(next.ID); was != fsm.Abandoned || is != fsm.Completed {
+		if is, _ := m.phase(next.ID); was != plan.Abandoned || is != plan.Completed {
 			t.Errorf("once it can be, the old plan is %s, the new one %s", was, is)
 		}
 	})
@@ -425,12 +425,12 @@ func TestAPlanThatIsStaleNoMoreGoesOn(t *testing.T) {
 		o.set("osd.3 is out", fault.New(fault.Precondition, "there is no osd.3"))
 		worker(t, m, time.Minute, func(w *Worker) { w.Replanner = o })
 		time.Sleep(time.Hour)
-		if phase, by := m.phase(p.ID); phase != fsm.Approved || by != fsm.Coordinator {
+		if phase, by := m.phase(p.ID); phase != plan.Approved || by != fsm.Coordinator {
 			t.Errorf("the plan is %s, paused by %q", phase, by)
 		}
 		o.set("", nil)
 		time.Sleep(time.Hour)
-		if phase, _ := m.phase(p.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(p.ID); phase != plan.Completed {
 			t.Errorf("the plan is %s", phase)
 		}
 	})
@@ -442,10 +442,10 @@ func TestAPlanThatNobodyCanCompareKeepsNoOtherBack(t *testing.T) {
 		p, pool := approved(t, m, "placement", 3), approved(t, m, "pool vms", 1)
 		worker(t, m, time.Minute, func(w *Worker) { w.Replanner = &other{deaf: errors.New("the map cannot be read")} })
 		time.Sleep(time.Hour)
-		if phase, _ := m.phase(pool.ID); phase != fsm.Completed {
+		if phase, _ := m.phase(pool.ID); phase != plan.Completed {
 			t.Errorf("the plan for the pool is %s", phase)
 		}
-		if phase, _ := m.phase(p.ID); phase != fsm.Approved {
+		if phase, _ := m.phase(p.ID); phase != plan.Approved {
 			t.Errorf("the plan that nobody can compare is %s", phase)
 		}
 	})

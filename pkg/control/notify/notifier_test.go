@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
@@ -308,28 +308,28 @@ func TestBurstsAndQueuesAreBounded(t *testing.T) {
 
 func TestAPlanIsAnnouncedWhenItWaitsAndWhenItEnds(t *testing.T) {
 	simulate(t, func(w *world) {
-		old := Plan{ID: "old", Phase: executor.Succeeded, Ended: time.Now().Add(-time.Hour)}
+		old := Plan{ID: "old", Phase: plan.Completed, Ended: time.Now().Add(-time.Hour)}
 		plans := func(list ...Plan) Source { return Source{Name: "plans", Plans: append(list, old)} }
-		w.run(30*time.Second, plans(Plan{ID: "quick", Phase: executor.Proposed}))
-		w.run(while, plans(Plan{ID: "p", Phase: executor.Proposed}))
+		w.run(30*time.Second, plans(Plan{ID: "quick", Phase: plan.Proposed}))
+		w.run(while, plans(Plan{ID: "p", Phase: plan.Proposed}))
 		w.restart()
 		w.run(while)
-		w.run(while, plans(Plan{ID: "p", Phase: executor.Proposed}))
+		w.run(while, plans(Plan{ID: "p", Phase: plan.Proposed}))
 		if m := w.got("a", "plan-waits p")[0]; !strings.Contains(m.Next, "`holdfast plan approve p`") {
 			t.Error(m.Next)
 		}
-		done := Plan{ID: "p", Phase: executor.Succeeded, Ended: time.Now()}
+		done := Plan{ID: "p", Phase: plan.Completed, Ended: time.Now()}
 		w.restart()
 		<-time.After(72 * time.Hour)
 		w.run(while, plans(done))
-		recent := Plan{ID: "q", Phase: executor.GivenUp, Ended: time.Now()}
+		recent := Plan{ID: "q", Phase: plan.Abandoned, Ended: time.Now()}
 		for range 3 {
 			w.run(12*time.Hour, plans(done, recent))
 			w.restart()
 		}
 		w.got("a", "plan-ended p", "plan-ended q")
 		for i := range 20 {
-			w.run(time.Hour, plans(Plan{ID: fmt.Sprint("advice", i), Phase: executor.Proposed, Advice: true}))
+			w.run(time.Hour, plans(Plan{ID: fmt.Sprint("advice", i), Phase: plan.Proposed, Advice: true}))
 		}
 		w.got("a", "plan-waits advice0")
 	})

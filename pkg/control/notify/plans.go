@@ -6,13 +6,13 @@ import (
 	"maps"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 )
 
 // Plan is the state of a plan, as far as messages need it.
 type Plan struct {
 	ID, Subject, What string
-	Phase             executor.Phase
+	Phase             plan.Phase
 	// Ended holds the time at which an approved plan finished. It is zero for all other plans.
 	Ended time.Time
 	// Advice marks a proposal that is replaced whenever the cluster changes.
@@ -75,7 +75,7 @@ func (r *planRecord) observeWaiting(s Source, now time.Time, elapsed, delay time
 	maps.Copy(advised, r.Advised)
 	maps.DeleteFunc(advised, func(_ string, at time.Time) bool { return now.Sub(at) > planMemory })
 	for _, p := range s.Plans {
-		if p.Phase != executor.Proposed {
+		if p.Phase != plan.Proposed {
 			continue
 		}
 		before, seen := r.waited[p.ID]
@@ -112,7 +112,7 @@ func (p Plan) endMessage(site Site) Message {
 		Details: []string{fmt.Sprintf("Plan %s of %s ended at %s.", p.ID, p.Subject, formatTime(p.Ended))},
 		Next:    "none; `" + site.Command("plan", "show", p.ID) + "` shows the result",
 	}
-	if p.Phase != executor.Succeeded {
+	if p.Phase != plan.Completed {
 		m.Next = "`" + site.Command("plan", "show", p.ID) + "` shows which steps were completed; create a new plan for the remaining work"
 	}
 	return m

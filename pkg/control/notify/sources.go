@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
@@ -127,14 +127,14 @@ func readPlans(ctx context.Context, leader v1.CoordinatorClient, approval func(*
 		}
 		for _, p := range page.GetPlans() {
 			one := Plan{
-				ID: p.GetId(), Subject: p.GetSubject(), What: p.GetWhat(), Phase: executor.Phase(p.GetPhase()),
+				ID: p.GetId(), Subject: p.GetSubject(), What: p.GetWhat(), Phase: coordinatorapi.PhaseOf(p),
 				Advice: p.GetProposedBy() == fsm.Adviser,
 			}
 			// A withdrawn proposal never ran, and the work of a superseded plan continues in its successor.
 			if p.GetEnded() != nil && p.GetApproved() != nil && p.GetSupersededBy() == "" {
 				one.Ended = p.GetEnded().AsTime()
 			}
-			if approval != nil && one.Phase == executor.Proposed {
+			if approval != nil && one.Phase == plan.Proposed {
 				one.Approval = approval(p)
 			}
 			s.Plans = append(s.Plans, one)

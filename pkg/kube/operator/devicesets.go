@@ -180,7 +180,7 @@ func (p claimPlanner) Estimate(ctx context.Context, changes []*coordinatorv1.OSD
 
 // IsBusy also drops the estimates, which another plan makes outdated.
 func (p claimPlanner) IsBusy(ctx context.Context) (bool, error) {
-	list, err := listPlans(ctx, p.api)
+	list, err := p.api.Plans(ctx, false)
 	if err != nil {
 		return false, err
 	}

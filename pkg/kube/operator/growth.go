@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
@@ -108,7 +107,7 @@ func (c *clusterReconciler) advancePlans(
 		return err
 	}
 	defer api.Close()
-	list, err := listPlans(ctx, api)
+	list, err := api.Plans(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -166,23 +165,16 @@ func planRebalance(ctx context.Context, api *coordinatorapi.Client, r *coordinat
 
 // approvePlan approves a proposed plan.
 func approvePlan(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) error {
-	if p.GetPhase() != phaseProposed {
+	if coordinatorapi.PhaseOf(p) != plan.Proposed {
 		return nil // already approved by a policy
 	}
-	_, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
-			return api.ChangePlan(ctx, &coordinatorv1.ChangePlanRequest{
-				Id: p.GetId(), Verb: coordinatorv1.ChangePlanRequest_VERB_APPROVE, Token: p.GetToken(),
-			}, o...)
-		})
+	_, err := api.ChangePlan(ctx,
+		&coordinatorv1.ChangePlanRequest{Id: p.GetId(), Verb: coordinatorv1.ChangePlanRequest_VERB_APPROVE, Token: p.GetToken()})
 	if err != nil {
 		return fmt.Errorf("approve plan %s: %w", p.GetId(), err)
 	}
 	return nil
 }
-
-// phaseProposed is the phase of a plan that waits for approval.
-const phaseProposed = "proposed"
 
 // approveSuccessors approves the plans that the coordinators have created to replace a plan that the operator had already approved. It
 // also approves a plan of startPlacement, if the operator was killed between the proposal and the approval.
@@ -196,11 +188,11 @@ func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*
 		}
 	}
 	if !slices.ContainsFunc(list, func(p *coordinatorv1.Plan) bool {
-		return p.GetPhase() == phaseProposed && p.GetProposedBy() == fsm.Coordinator
+		return coordinatorapi.PhaseOf(p) == plan.Proposed && p.GetProposedBy() == fsm.Coordinator
 	}) {
 		return nil
 	}
-	all, err := fetchPlans(ctx, api, true) // include finished plans, because superseded plans count as finished
+	all, err := api.Plans(ctx, true) // include finished plans, because superseded plans count as finished
 	if err != nil {
 		return err
 	}
@@ -208,35 +200,13 @@ func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*
 		after := func(earlier *coordinatorv1.Plan) bool {
 			return earlier.GetSupersededBy() == p.GetId() && earlier.GetApprovedBy() == identity.Operator.String()
 		}
-		if p.GetPhase() == phaseProposed && slices.ContainsFunc(all, after) {
+		if coordinatorapi.PhaseOf(p) == plan.Proposed && slices.ContainsFunc(all, after) {
 			if err := approvePlan(ctx, api, p); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-func listPlans(ctx context.Context, api *coordinatorapi.Client) ([]*coordinatorv1.Plan, error) {
-	return fetchPlans(ctx, api, false)
-}
-
-func fetchPlans(ctx context.Context, api *coordinatorapi.Client, alsoFinished bool) (list []*coordinatorv1.Plan, _ error) {
-	request := &coordinatorv1.ListPlansRequest{Over: alsoFinished}
-	for {
-		page, err := coordinatorapi.Once(ctx, api,
-			func(ctx context.Context, api coordinatorapi.Member,
-				o ...coordinatorapi.CallOption) (*coordinatorv1.ListPlansResponse, error) {
-				return api.ListPlans(ctx, request, o...)
-			})
-		if err != nil {
-			return nil, fmt.Errorf("list the plans: %w", err)
-		}
-		list, request.PageToken = append(list, page.GetPlans()...), page.GetNextPageToken()
-		if request.GetPageToken() == "" {
-			return list, nil
-		}
-	}
 }
 
 // readPlacementProgress is placementProgress with a connection of its own.
@@ -246,7 +216,7 @@ func readPlacementProgress(ctx context.Context, id identity.Identity, monitors [
 		return "", err
 	}
 	defer api.Close()
-	list, err := listPlans(ctx, api)
+	list, err := api.Plans(ctx, false)
 	if err != nil {
 		return "", err
 	}
@@ -256,13 +226,13 @@ func readPlacementProgress(ctx context.Context, id identity.Identity, monitors [
 // placementProgress describes the progress of the active placement plan, or returns "" if there is none.
 func placementProgress(ctx context.Context, api *coordinatorapi.Client, namespace string, list []*coordinatorv1.Plan) (string, error) {
 	for _, p := range list {
-		suggested := p.GetPhase() == phaseProposed && p.GetProposedBy() == fsm.Adviser // a plan that was merely suggested blocks nothing
+		suggested := coordinatorapi.PhaseOf(p) == plan.Proposed && p.GetProposedBy() == fsm.Adviser // it blocks nothing
 		if p.GetSubject() != rebalance.Subject || p.GetEnded() != nil || suggested {
 			continue
 		}
-		var s executor.Status
-		if err := json.Unmarshal(p.GetStatus(), &s); err != nil {
-			return "", fmt.Errorf("read the progress of plan %s: %w", p.GetId(), err)
+		s, err := coordinatorapi.StatusOf(p)
+		if err != nil {
+			return "", err
 		}
 		text := fmt.Sprintf("plan %s is %s: step %d of %d, %s",
 			p.GetId(), p.GetPhase(), min(s.Step+1, s.Steps), s.Steps, strings.TrimSuffix(s.What, "."))
@@ -289,9 +259,9 @@ func planHint(namespace string, p *coordinatorv1.Plan) string {
 		return "; it is paused: " + p.GetPausedWhy() + ": see `holdfast explain " + string(codes.PlanWaits) + "`"
 	case p.GetPausedWhy() != "":
 		return "; it is paused: " + p.GetPausedWhy()
-	case p.GetPhase() == "stopped", p.GetPhase() == "cancelled":
+	case coordinatorapi.PhaseOf(p) == plan.Stopped, coordinatorapi.PhaseOf(p) == plan.Cancelled:
 		return "; `" + command("resume") + "` continues it, and `" + command("abandon") + "` abandons it"
-	case p.GetPhase() == phaseProposed:
+	case coordinatorapi.PhaseOf(p) == plan.Proposed:
 		return "; `" + command("approve") + "` starts it"
 	default:
 		return ""

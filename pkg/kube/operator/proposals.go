@@ -46,7 +46,7 @@ func reconcileProposals(
 	ctx context.Context, s *resources.Connection, api *coordinatorapi.Client, list []*coordinatorv1.Plan,
 ) (waiting []v1alpha1.ProposedPlan, err error) {
 	for _, p := range list {
-		if p.GetPhase() != phaseProposed {
+		if coordinatorapi.PhaseOf(p) != plan.Proposed {
 			continue
 		}
 		token, err := approval.PlanToken(p)
@@ -100,10 +100,7 @@ func isPreapproved(ctx context.Context, s *resources.Connection, p plan.Plan) (b
 
 // fetchPlanBody fetches a plan's steps, which lists of plans omit.
 func fetchPlanBody(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) (plan.Plan, error) {
-	whole, err := coordinatorapi.Once(ctx, api,
-		func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*coordinatorv1.Plan, error) {
-			return api.GetPlan(ctx, &coordinatorv1.GetPlanRequest{Id: p.GetId()}, o...)
-		})
+	whole, err := api.Plan(ctx, p.GetId())
 	if err != nil {
 		return plan.Plan{}, fmt.Errorf("read plan %s: %w", p.GetId(), err)
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
@@ -38,21 +37,10 @@ func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
 	}
 	client := coordinatorapi.New(store, ob.in.CoordinatorAddresses())
 	defer client.Close()
+	policies, err := client.Policies(ctx)
 	specs := map[string][]byte{}
-	for token := ""; ; {
-		page, err := coordinatorapi.Once(ctx, client,
-			func(ctx context.Context, api coordinatorapi.Member,
-				o ...coordinatorapi.CallOption) (*coordinatorv1.ListPoliciesResponse, error) {
-				return api.ListPolicies(ctx, &coordinatorv1.ListPoliciesRequest{PageToken: token}, o...)
-			})
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range page.GetPolicies() {
-			specs[p.GetName()] = p.GetSpec()
-		}
-		if token = page.GetNextPageToken(); token == "" {
-			return specs, nil
-		}
+	for name, p := range policies {
+		specs[name] = p.GetSpec()
 	}
+	return specs, err
 }

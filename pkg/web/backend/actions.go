@@ -177,7 +177,7 @@ func (b *Backend) changePlan(ctx context.Context, o *model.Overview, a model.Act
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
-	_, err = call(ctx, client, api.ChangePlan,
+	_, err = client.ChangePlan(ctx,
 		&v1.ChangePlanRequest{Id: string(p.ID), Verb: verb, Token: token, Why: "paused by " + a.User, Key: rand.Text()})
 	return err
 }

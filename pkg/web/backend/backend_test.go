@@ -15,7 +15,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
@@ -243,7 +242,7 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "b", Use: plan.Take}, {ID: "a", Use: plan.Release}, {ID: "c", Use: plan.Keep}}}
 		m := &machine{node: agentapi.Node{
 			Name: "n", Disks: []agentapi.Disk{{ID: "a", Serial: "S-1111"}, {ID: "b", Serial: "S-2222"}, {ID: "c", Serial: "S-3333"}},
-			Plans: []agentapi.PlanReport{{ID: "p", Node: "n", Phase: executor.Proposed, Body: body, Local: true}},
+			Plans: []agentapi.PlanReport{{ID: "p", Node: "n", Phase: plan.Proposed, Body: body, Local: true}},
 		}}
 		b := m.start(t)
 		approve := func(typed map[plan.DiskID]string) error {
@@ -264,7 +263,7 @@ func TestAPlanIsApprovedOnlyWithEverySerialNumber(t *testing.T) {
 func TestAnOSDIsNotDeletedByOneClick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		body := &plan.Plan{ID: "p", Disks: []plan.Disk{{ID: "a", Use: plan.Keep}}, Steps: []plan.Step{{Kind: "osd-purge"}}}
-		m := &machine{node: agentapi.Node{Name: "n", Plans: []agentapi.PlanReport{{ID: "p", Phase: executor.Proposed, Body: body, Local: true}}}}
+		m := &machine{node: agentapi.Node{Name: "n", Plans: []agentapi.PlanReport{{ID: "p", Phase: plan.Proposed, Body: body, Local: true}}}}
 		if _, err := m.start(t).Act(t.Context(), model.Action{Verb: model.Approve, Plan: "p"}); !errors.Is(err, fault.Denied) {
 			t.Errorf("Act returns %v", err)
 		}

@@ -3,8 +3,6 @@ package backend
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +11,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
@@ -84,13 +81,9 @@ func (r *planReader) read(ctx context.Context) (all coordinated, err error) {
 }
 
 func (r *planReader) readPlans(ctx context.Context, client *coordinatorapi.Client) (list []agentapi.PlanReport, err error) {
-	var messages []*v1.Plan
-	for token, more := "", true; more; more = token != "" {
-		page, err := call(ctx, client, api.ListPlans, &v1.ListPlansRequest{PageSize: pageSize, PageToken: token, Over: true})
-		if err != nil {
-			return nil, err
-		}
-		messages, token = append(messages, page.GetPlans()...), page.GetNextPageToken()
+	messages, err := client.Plans(ctx, true)
+	if err != nil {
+		return nil, err
 	}
 	slices.SortFunc(messages, func(a, b *v1.Plan) int { return changed(b).Compare(changed(a)) })
 	bodies, finished := map[string]*plan.Plan{}, 0
@@ -124,7 +117,7 @@ func (r *planReader) body(ctx context.Context, client *coordinatorapi.Client, m 
 	if body, known := r.bodies[m.GetId()]; known && (body != nil || m.GetEnded() != nil) {
 		return body, nil
 	}
-	whole, err := call(ctx, client, api.GetPlan, &v1.GetPlanRequest{Id: m.GetId()})
+	whole, err := client.Plan(ctx, m.GetId())
 	if err != nil || len(whole.GetPlan()) == 0 {
 		return nil, err
 	}
@@ -143,25 +136,21 @@ func changed(m *v1.Plan) time.Time {
 	return cmp.Or[*timestamppb.Timestamp](m.GetEnded(), m.GetApproved(), m.GetProposed()).AsTime()
 }
 
-// phaseApproved is the coordinators' name for executor.Waiting. Their other phases have the executor's names.
-const phaseApproved = "approved"
-
 func planOf(m *v1.Plan, body *plan.Plan) (agentapi.PlanReport, error) {
 	p := agentapi.PlanReport{
-		ID: plan.ID(m.GetId()), Node: m.GetNode(), Subject: m.GetSubject(), What: m.GetWhat(), Phase: executor.Phase(m.GetPhase()), Body: body,
-		Over: m.GetEnded() != nil, Changed: changed(m), ApprovedBy: m.GetApprovedBy(), Superseded: m.GetSupersededWhy(),
+		ID: plan.ID(m.GetId()), Node: m.GetNode(), Subject: m.GetSubject(), What: m.GetWhat(), Phase: coordinatorapi.PhaseOf(m),
+		Body: body, Over: m.GetEnded() != nil, Changed: changed(m), ApprovedBy: m.GetApprovedBy(), Superseded: m.GetSupersededWhy(),
 	}
 	if body != nil {
 		p.Subject = body.Subject // the plan's own subject omits the node's name
 	}
-	if p.Phase == phaseApproved {
-		p.Phase = executor.Waiting
+	if p.Phase == plan.Approved {
+		p.Phase = plan.Waiting
 	}
 	if m.GetPausedBy() != "" && p.Phase.Moves() {
-		p.Phase, p.PausedWhy = executor.Held, m.GetPausedWhy()
+		p.Phase, p.PausedWhy = plan.Paused, m.GetPausedWhy()
 	}
-	if err := json.Unmarshal(m.GetStatus(), &p.Status); err != nil {
-		return p, fmt.Errorf("read the status of plan %s: %w", p.ID, err)
-	}
-	return p, nil
+	var err error
+	p.Status, err = coordinatorapi.StatusOf(m)
+	return p, err
 }

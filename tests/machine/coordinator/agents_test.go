@@ -15,7 +15,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
@@ -172,7 +171,7 @@ func (n *node) reach(p plan.Plan, step int) {
 		}
 		for _, e := range list {
 			if e.Plan.ID == p.ID {
-				return e.Status.Step >= step && e.Status.Phase != executor.Proposed
+				return e.Status.Step >= step && e.Status.Phase != plan.Proposed
 			}
 		}
 		return false

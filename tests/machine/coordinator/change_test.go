@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph/rawadmin"
@@ -248,7 +247,7 @@ func (c *cluster) follow(t *testing.T, client *coordinatorapi.Client, p plan.Pla
 		switch {
 		case time.Since(moved) > limit:
 			t.Fatalf("nothing has moved for %v: %s\n%s", limit, s, c.logs())
-		case phase == string(fsm.Completed):
+		case phase == string(plan.Completed):
 			if !since.IsZero() {
 				f.took = time.Since(since)
 			}
@@ -256,7 +255,7 @@ func (c *cluster) follow(t *testing.T, client *coordinatorapi.Client, p plan.Pla
 				t.Errorf("the plan was over with %d harms to come", len(harms))
 			}
 			return f
-		case phase != string(fsm.Approved) && phase != string(fsm.Running):
+		case phase != string(plan.Approved) && phase != string(plan.Running):
 			t.Fatalf("the plan is %s: %s\n%s", phase, s, c.logs())
 		case since.IsZero() && s.Ahead != nil && 10*s.Ahead.Left <= 9*p.Sync:
 			since = time.Now()

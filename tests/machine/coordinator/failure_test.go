@@ -15,7 +15,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph/rawadmin"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
@@ -46,7 +45,7 @@ func TestAPlanIsMadeAnewWhenAnOSDFails(t *testing.T) {
 		if s.Step > 1 {
 			break
 		}
-		if phase != string(fsm.Approved) && phase != string(fsm.Running) || time.Now().After(end) {
+		if phase != string(plan.Approved) && phase != string(plan.Running) || time.Now().After(end) {
 			t.Fatalf("the plan is %s: %s\n%s", phase, s, c.logs())
 		}
 	}
@@ -65,7 +64,7 @@ func TestAPlanIsMadeAnewWhenAnOSDFails(t *testing.T) {
 			}
 		}
 	}
-	if phase, s := c.statusOf(client, plan.ID(first.GetId())); phase != string(fsm.Abandoned) {
+	if phase, s := c.statusOf(client, plan.ID(first.GetId())); phase != string(plan.Abandoned) {
 		t.Errorf("the first plan is %s: %s", phase, s)
 	}
 	if !strings.HasPrefix(second.GetApprovedBy(), "policy ") {

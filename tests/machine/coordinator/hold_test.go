@@ -25,7 +25,7 @@ func (c *cluster) goesOnAfter(t *testing.T, client *coordinatorapi.Client, ceph 
 	c.asAdmin("plan", "approve", string(p.ID), "--token", p.Token())
 	until(t, "the plan says that commits are slow", func() bool {
 		phase, s := c.statusOf(client, p.ID)
-		return phase == string(fsm.Running) && strings.Contains(s.String(), "delayed: an OSD has a commit latency")
+		return phase == string(plan.Running) && strings.Contains(s.String(), "delayed: an OSD has a commit latency")
 	})
 	_, s := c.statusOf(client, p.ID)
 	t.Log(s)

@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // once calls the leader a single time, so that the request takes effect at most once. It asks a random member which member is the leader,
@@ -109,7 +108,7 @@ func (s *someone) tell(ctx context.Context, n int, a act) bool {
 		o := outcome{unanswered: true}
 		if call >= 0 {
 			o = s.note(a, call, outcome{
-				term: orders.GetLease().GetTerm(), phase: fsm.Phase(orders.GetPhase()), rest: orders.GetRest() != "",
+				term: orders.GetLease().GetTerm(), phase: plan.Phase(orders.GetPhase()), rest: orders.GetRest() != "",
 			}, failed)
 		}
 		s.seen(n, o.phase)

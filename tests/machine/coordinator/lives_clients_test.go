@@ -20,7 +20,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // course is a sequence of plans for one node, each with its own subject. Users and agents work through the plans in order.
@@ -81,9 +80,9 @@ func (c *course) pick(r *rand.Rand) int {
 const mostDealings = 300
 
 // seen advances to the next plan when a plan is completed or has had enough requests.
-func (c *course) seen(plan int, phase fsm.Phase) {
-	if enough := c.asked.Add(1)%mostDealings == 0; phase == fsm.Completed || enough {
-		c.at.CompareAndSwap(int64(plan), int64(plan)+1)
+func (c *course) seen(n int, phase plan.Phase) {
+	if enough := c.asked.Add(1)%mostDealings == 0; phase == plan.Completed || enough {
+		c.at.CompareAndSwap(int64(n), int64(n)+1)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // said returns an operation for a sequential history.
@@ -18,22 +18,22 @@ func said(a act, o outcome) porcupine.Operation { return porcupine.Operation{Inp
 // TestTheModelOfAPlanExplainsNoFault checks that the model rejects histories that coordinators must never produce.
 func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 	read := act{verb: reads}
-	proposed := sight{phase: fsm.Proposed, by: "p", run: executor.Waiting}
+	proposed := sight{phase: plan.Proposed, by: "p", run: plan.Waiting}
 	approved := proposed
-	approved.phase, approved.approvedBy = fsm.Approved, "p"
+	approved.phase, approved.approvedBy = plan.Approved, "p"
 	running := approved
-	running.phase, running.run = fsm.Running, executor.Running
+	running.phase, running.run = plan.Running, plan.Running
 	second := running
 	second.step = 1
 	report := func(term uint64, step int, e executor.Event) act {
 		return act{verb: reports, term: term, step: step, event: e}
 	}
-	heard := func(term uint64) outcome { return outcome{term: term, phase: fsm.Running} }
+	heard := func(term uint64) outcome { return outcome{term: term, phase: plan.Running} }
 	begin := []porcupine.Operation{
 		said(act{who: "p", verb: proposes}, outcome{}), said(act{who: "p", verb: approves}, outcome{}),
-		said(act{verb: takes}, outcome{term: 7, saw: sight{run: executor.Waiting}}), said(report(7, 0, executor.StepBegun), heard(7)),
+		said(act{verb: takes}, outcome{term: 7, saw: sight{run: plan.Waiting}}), said(report(7, 0, executor.StepBegun), heard(7)),
 	}
-	again := said(act{verb: takes}, outcome{term: 9, saw: sight{run: executor.Running}})
+	again := said(act{verb: takes}, outcome{term: 9, saw: sight{run: plan.Running}})
 	lost := said(act{verb: takes}, outcome{unanswered: true})
 	for name, each := range map[string]struct {
 		then []porcupine.Operation
@@ -44,7 +44,7 @@ func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 		}, porcupine.Ok},
 		"an approval that is lost": {[]porcupine.Operation{said(read, outcome{saw: proposed})}, porcupine.Illegal},
 		"an approval by somebody else": {[]porcupine.Operation{
-			said(read, outcome{saw: sight{phase: fsm.Running, by: "p", approvedBy: "q", run: executor.Running}}),
+			said(read, outcome{saw: sight{phase: plan.Running, by: "p", approvedBy: "q", run: plan.Running}}),
 		}, porcupine.Illegal},
 		"a plan that is lost": {[]porcupine.Operation{said(read, outcome{})}, porcupine.Illegal},
 		"a report of a stale term": {[]porcupine.Operation{again, said(report(7, 0, executor.StepVerified), heard(9))},
@@ -58,7 +58,7 @@ func TestTheModelOfAPlanExplainsNoFault(t *testing.T) {
 			lost, said(report(7, 0, executor.StepVerified), outcome{refused: fault.Aborted}),
 		}, porcupine.Ok},
 		"a term that was given before": {[]porcupine.Operation{
-			again, said(act{verb: takes}, outcome{term: 8, saw: sight{run: executor.Running}}),
+			again, said(act{verb: takes}, outcome{term: 8, saw: sight{run: plan.Running}}),
 		}, porcupine.Illegal},
 		"a step that goes back": {[]porcupine.Operation{
 			said(report(7, 0, executor.StepVerified), heard(7)), said(read, outcome{saw: second}), said(read, outcome{saw: running}),

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // ask sends a user's request. An idempotency key makes the request take effect only once, however often it is sent. The response shows the
@@ -59,7 +59,7 @@ func (s *someone) saw(n int, call int64, m *v1.Plan) {
 		status.Error = err.Error()
 	}
 	saw := sight{
-		fsm.Phase(m.GetPhase()), m.GetProposedBy(), m.GetApprovedBy(), m.GetPausedBy(), m.GetCancelling(), status.Step, status.Phase,
+		plan.Phase(m.GetPhase()), m.GetProposedBy(), m.GetApprovedBy(), m.GetPausedBy(), m.GetCancelling(), status.Step, status.Phase,
 		int64(status.Progress.Done),
 	}
 	s.note(act{who: s.name, verb: reads, plan: s.plans[n]}, call, outcome{saw: saw}, nil)

@@ -10,17 +10,16 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // sight is a plan's state as a reader sees it. The zero value means that the plan does not exist.
 type sight struct {
-	phase                    fsm.Phase
+	phase                    plan.Phase
 	by, approvedBy, pausedBy string
 	cancelling               bool
-	step                     int            // the first unverified step, from 0
-	run                      executor.Phase // the phase of the last record
-	done                     int64          // progress of the step
+	step                     int        // the first unverified step, from 0
+	run                      plan.Phase // the phase of the last record
+	done                     int64      // progress of the step
 }
 
 func (s sight) String() string {
@@ -84,10 +83,10 @@ func (a act) String() string {
 type outcome struct {
 	unanswered bool // the request may have taken effect, may do so later, or never will
 	refused    error
-	saw        sight     // for a read or a request for work
-	term       uint64    // the term of the lease that is valid afterwards; 0 for none
-	phase      fsm.Phase // for a report
-	rest       bool      // no further step may start
+	saw        sight      // for a read or a request for work
+	term       uint64     // the term of the lease that is valid afterwards; 0 for none
+	phase      plan.Phase // for a report
+	rest       bool       // no further step may start
 }
 
 // describe formats an operation for humans.
@@ -162,7 +161,7 @@ func (l life) after(a act) (life, error) {
 	case approves:
 		return l.approved(a.who)
 	case pauses:
-		if !l.held() || l.phase == fsm.Cancelled {
+		if !l.held() || l.phase == plan.Cancelled {
 			return l, fault.Precondition
 		}
 		l.pausedBy = cmp.Or(l.pausedBy, a.who)
@@ -180,17 +179,17 @@ func (l life) after(a act) (life, error) {
 
 // held reports whether the plan may still continue at some point.
 func (l life) held() bool {
-	return l.phase == fsm.Approved || l.phase == fsm.Running || l.phase == fsm.Stopped || l.phase == fsm.Cancelled && l.touched
+	return l.phase == plan.Approved || l.phase == plan.Running || l.phase == plan.Stopped || l.phase == plan.Cancelled && l.touched
 }
 
 // proposed applies a proposal to the model. It resets the state if the plan is new, or was cancelled before any step started. It refuses a
 // completed plan, because the plan's subject has changed since the plan was created.
 func (l life) proposed(who string) (life, error) {
 	switch {
-	case l.phase == fsm.Completed:
+	case l.phase == plan.Completed:
 		return l, fault.Precondition
-	case l.phase == "", l.phase == fsm.Cancelled && !l.touched:
-		return life{sight: sight{phase: fsm.Proposed, by: who, run: executor.Waiting}, newest: l.newest}, nil
+	case l.phase == "", l.phase == plan.Cancelled && !l.touched:
+		return life{sight: sight{phase: plan.Proposed, by: who, run: plan.Waiting}, newest: l.newest}, nil
 	default:
 		return l, nil
 	}
@@ -198,10 +197,10 @@ func (l life) proposed(who string) (life, error) {
 
 func (l life) approved(who string) (life, error) {
 	switch {
-	case l.phase == fsm.Proposed:
-		l.phase, l.approvedBy = fsm.Approved, who
+	case l.phase == plan.Proposed:
+		l.phase, l.approvedBy = plan.Approved, who
 		return l, nil
-	case l.held() || l.phase == fsm.Completed:
+	case l.held() || l.phase == plan.Completed:
 		return l, nil
 	default:
 		return l, fault.Precondition
@@ -213,27 +212,27 @@ func (l life) resumed() (life, error) {
 		return l, fault.Precondition
 	}
 	l.pausedBy, l.cancelling = "", false
-	if l.phase == fsm.Stopped || l.phase == fsm.Cancelled {
-		l.phase = fsm.Running
+	if l.phase == plan.Stopped || l.phase == plan.Cancelled {
+		l.phase = plan.Running
 	}
 	return l, nil
 }
 
 func (l life) cancelled() (life, error) {
 	switch {
-	case l.phase == fsm.Cancelled:
+	case l.phase == plan.Cancelled:
 		return l, nil
-	case l.phase == fsm.Completed:
+	case l.phase == plan.Completed:
 		return l, fault.Precondition
 	case l.lease != 0:
 		l.cancelling = true
 		return l, nil
 	default:
-		return l.ended(fsm.Cancelled), nil
+		return l.ended(plan.Cancelled), nil
 	}
 }
 
-func (l life) ended(phase fsm.Phase) life {
+func (l life) ended(phase plan.Phase) life {
 	l.phase, l.lease, l.pausedBy, l.cancelling = phase, 0, "", false
 	return l
 }
@@ -241,9 +240,9 @@ func (l life) ended(phase fsm.Phase) life {
 // taken applies a lease request: it grants the lease to any caller, and invalidates the previous lease.
 func (l life) taken() (life, error) {
 	if l.cancelling && l.lease == 0 {
-		l = l.ended(fsm.Cancelled)
+		l = l.ended(plan.Cancelled)
 	}
-	if l.phase != fsm.Approved && l.phase != fsm.Running || l.pausedBy != "" || l.cancelling {
+	if l.phase != plan.Approved && l.phase != plan.Running || l.pausedBy != "" || l.cancelling {
 		return l, fault.Precondition
 	}
 	l.lease = unheard
@@ -262,15 +261,15 @@ func (l life) told(a act) (life, error) {
 	}
 	switch {
 	case a.event == executor.Stopped:
-		l.phase, l.lease = fsm.Stopped, 0
+		l.phase, l.lease = plan.Stopped, 0
 	case a.event != executor.StepVerified:
-		l.phase = fsm.Running
+		l.phase = plan.Running
 	case l.step == stepsOfALife:
-		l = l.ended(fsm.Completed)
-		l.run = executor.Succeeded
+		l = l.ended(plan.Completed)
+		l.run = plan.Completed
 	case l.begun: // a late report for an earlier step does not end the lease
 	case l.cancelling:
-		l = l.ended(fsm.Cancelled)
+		l = l.ended(plan.Cancelled)
 	case l.pausedBy != "":
 		l.lease = 0
 	}
@@ -278,14 +277,14 @@ func (l life) told(a act) (life, error) {
 }
 
 func (l life) recorded(a act) life {
-	l.run = executor.Running
+	l.run = plan.Running
 	switch a.event {
 	case executor.StepProgress:
 		l.done = a.done
 	case executor.StepVerified:
 		l.step, l.done, l.touched, l.begun = l.step+1, 0, true, false
 	case executor.Stopped:
-		l.run = executor.Failed
+		l.run = plan.Stopped
 	default:
 		l.touched, l.begun = true, true
 	}

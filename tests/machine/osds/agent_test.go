@@ -121,7 +121,7 @@ func (b *bench) killed(t *testing.T, osds *runner.OSDs, r agentapi.OSDRequest) {
 		}
 	}
 	e, err := records.Find(p.ID)
-	if err != nil || e.Status.Phase != executor.Succeeded || kills < len(p.Steps)/2 {
+	if err != nil || e.Status.Phase != plan.Completed || kills < len(p.Steps)/2 {
 		t.Fatalf("%+v, %v after %d kills", e.Status, err, kills)
 	}
 	t.Logf("%s: %d steps, %d kills", p.What, len(p.Steps), kills)
@@ -295,7 +295,7 @@ func (b *bench) growthIsProposed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range list {
-			if p.Status.Phase == executor.Proposed && p.Plan.Subject == "osd 3" && p.Plan.After == 6*gib {
+			if p.Status.Phase == plan.Proposed && p.Plan.Subject == "osd 3" && p.Plan.After == 6*gib {
 				proposal = p.Plan.ID
 			}
 		}

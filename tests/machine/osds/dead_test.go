@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -113,7 +113,7 @@ func (b *bench) proposed(t *testing.T, message string) agentapi.Plan {
 		}
 		var found []agentapi.Plan
 		for _, p := range list {
-			if p.Status.Phase == executor.Proposed {
+			if p.Status.Phase == plan.Proposed {
 				found = append(found, p)
 			}
 		}

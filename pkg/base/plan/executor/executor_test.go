@@ -144,7 +144,7 @@ func TestARunRestsBeforeAStepOfAnother(t *testing.T) {
 	if err := e.Run(t.Context(), p, j); !errors.Is(err, executor.ErrPaused) || !slices.Equal(w.halves, []int{2, 2, 0, 0}) {
 		t.Fatalf("%v; done: %v", err, w.halves)
 	}
-	if s := executor.StatusOf(p, j.records); s.Phase != executor.Held || s.Step != 2 {
+	if s := executor.StatusOf(p, j.records); s.Phase != plan.Paused || s.Step != 2 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -207,13 +207,13 @@ func TestItStopsWhereThePreconditionDoesNotHold(t *testing.T) {
 		t.Fatalf("%v, %v", err, w.halves)
 	}
 	s := executor.StatusOf(p, j.records)
-	if s.Phase != executor.Failed || s.Step != 2 || !strings.Contains(s.Error, "another disk") {
+	if s.Phase != plan.Stopped || s.Step != 2 || !strings.Contains(s.Error, "another disk") {
 		t.Fatalf("%+v", s)
 	}
 	if err := w.executor().Run(t.Context(), p, j); err != nil { // the cause has been fixed
 		t.Fatal(err)
 	}
-	if s := executor.StatusOf(p, j.records); s.Phase != executor.Succeeded || s.Forecast != 0 || s.Error != "" {
+	if s := executor.StatusOf(p, j.records); s.Phase != plan.Completed || s.Forecast != 0 || s.Error != "" {
 		t.Fatalf("%+v", s)
 	}
 }
@@ -235,7 +235,7 @@ func TestACancelledPlanEndsBetweenStepsAndMayGoOn(t *testing.T) {
 	if err := e.Run(t.Context(), p, j); !errors.Is(err, executor.ErrCancelled) || w.halves[2] != 0 {
 		t.Fatalf("%v, %v", err, w.halves)
 	}
-	if s := executor.StatusOf(p, j.records); s.Phase != executor.Ended || s.Step != 2 {
+	if s := executor.StatusOf(p, j.records); s.Phase != plan.Cancelled || s.Step != 2 {
 		t.Fatalf("%+v", s)
 	}
 	e.Cancelled = nil
@@ -270,7 +270,7 @@ func TestTheForecastSurvivesARestart(t *testing.T) {
 	if after.Forecast != before.Forecast || after.Progress != before.Progress {
 		t.Fatalf("before %+v, after the restart %+v", before, after)
 	}
-	if s := executor.StatusOf(p, nil); s.Forecast != 40 || s.Phase != executor.Waiting {
+	if s := executor.StatusOf(p, nil); s.Forecast != 40 || s.Phase != plan.Waiting {
 		t.Fatalf("%+v", s)
 	}
 }

@@ -40,34 +40,13 @@ func Reached(records []Record) (verified int, started bool) {
 	return p.next, p.lastStarted == p.next
 }
 
-// Phase is the state of a plan.
-type Phase string
-
-// The phases.
-const (
-	Proposed  Phase = "proposed"  // waits for approval
-	Waiting   Phase = "waiting"   // approved, but not started
-	Running   Phase = "running"   // running, or interrupted and ready to run again
-	Failed    Phase = "stopped"   // failed
-	Ended     Phase = "cancelled" // cancelled between two steps
-	Held      Phase = "paused"    // paused between two steps
-	Succeeded Phase = "completed"
-	GivenUp   Phase = "abandoned" // abandoned before it reached its target state
-)
-
-// Moves reports whether a plan in this phase makes progress without any action by the user.
-func (p Phase) Moves() bool { return p == Waiting || p == Running }
-
-// Final reports whether the phase is final.
-func (p Phase) Final() bool { return p == Succeeded || p == GivenUp }
-
 // Status is the progress of a plan, derived from its journal.
 type Status struct {
-	Plan  plan.ID `json:"plan"`
-	Phase Phase   `json:"phase"`
-	Step  int     `json:"step"` // zero-based; equals Steps when the plan is finished
-	Steps int     `json:"steps"`
-	What  string  `json:"what,omitempty"` // the step's description
+	Plan  plan.ID    `json:"plan"`
+	Phase plan.Phase `json:"phase"`
+	Step  int        `json:"step"` // zero-based; equals Steps when the plan is finished
+	Steps int        `json:"steps"`
+	What  string     `json:"what,omitempty"` // the step's description
 	// Progress is the last measured progress of the step.
 	Progress Progress  `json:"progress"`
 	Since    time.Time `json:"since"` // when the plan started
@@ -83,7 +62,7 @@ type Status struct {
 
 // StatusOf derives the status from a journal. A step that restarts after a crash still shows its last reported progress.
 func StatusOf(p plan.Plan, records []Record) Status {
-	s := Status{Plan: p.ID, Phase: Waiting, Steps: len(p.Steps)}
+	s := Status{Plan: p.ID, Phase: plan.Waiting, Steps: len(p.Steps)}
 	var rate storage.Bytes
 	for _, r := range records {
 		s.applyRecord(r)
@@ -106,22 +85,22 @@ func (s *Status) applyRecord(r Record) {
 	if r.Step != s.Step {
 		s.Step, s.Progress = r.Step, Progress{}
 	}
-	s.Phase = Running
+	s.Phase = plan.Running
 	switch r.Event {
 	case StepProgress:
 		s.Progress = *r.Progress
 	case StepVerified:
 		s.Step, s.Progress = r.Step+1, Progress{}
 	case Stopped:
-		s.Phase, s.Error = Failed, r.Error
+		s.Phase, s.Error = plan.Stopped, r.Error
 	case Cancelled:
-		s.Phase = Ended
+		s.Phase = plan.Cancelled
 	case Paused:
-		s.Phase = Held
+		s.Phase = plan.Paused
 	case Abandoned:
-		s.Phase, s.Error = GivenUp, r.Error
+		s.Phase, s.Error = plan.Abandoned, r.Error
 	case Completed:
-		s.Phase = Succeeded
+		s.Phase = plan.Completed
 	}
 }
 
@@ -153,10 +132,10 @@ func (s Status) String() string {
 		return fmt.Sprintf("%s: %s", s.Phase, s.Note)
 	}
 	switch s.Phase {
-	case Running:
-	case Failed:
+	case plan.Running:
+	case plan.Stopped:
 		return fmt.Sprintf("step %d/%d stopped: %s", s.Step+1, s.Steps, s.Error)
-	case GivenUp:
+	case plan.Abandoned:
 		return fmt.Sprintf("abandoned at step %d/%d: %s", s.Step+1, s.Steps, s.Error)
 	default:
 		return string(s.Phase)

@@ -95,11 +95,11 @@ type Stack struct {
 
 // PlanReport is a plan with its progress.
 type PlanReport struct {
-	ID      plan.ID        `json:"id"`
-	Node    string         `json:"node,omitempty"`
-	Subject string         `json:"subject"`
-	What    string         `json:"what"`
-	Phase   executor.Phase `json:"phase"`
+	ID      plan.ID    `json:"id"`
+	Node    string     `json:"node,omitempty"`
+	Subject string     `json:"subject"`
+	What    string     `json:"what"`
+	Phase   plan.Phase `json:"phase"`
 	// Over is set if the plan can no longer run. It is not set for a cancelled plan that has already made changes, because that plan can be
 	// resumed.
 	Over bool `json:"over,omitempty"`

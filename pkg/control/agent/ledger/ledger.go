@@ -110,7 +110,7 @@ func (l Ledger) List() ([]Entry, error) {
 }
 
 func proposalEntry(p plan.Plan) Entry {
-	return Entry{Plan: p, Status: executor.Status{Plan: p.ID, Phase: executor.Proposed, Steps: len(p.Steps), Forecast: p.Forecast}}
+	return Entry{Plan: p, Status: executor.Status{Plan: p.ID, Phase: plan.Proposed, Steps: len(p.Steps), Forecast: p.Forecast}}
 }
 
 func (l Ledger) entry(j journal.Entry) Entry {
@@ -182,7 +182,7 @@ func (l Ledger) Propose(p plan.Plan) (Entry, error) {
 // dropped reports whether the plan was abandoned, or was cancelled before it changed anything.
 func (e Entry) dropped() bool {
 	phase := e.Status.Phase
-	return phase == executor.GivenUp || !e.Touched && (phase == executor.Ended || phase == executor.Waiting && e.Cancelling)
+	return phase == plan.Abandoned || !e.Touched && (phase == plan.Cancelled || phase == plan.Waiting && e.Cancelling)
 }
 
 // Approve approves a plan. It returns fault.Denied if token does not name the disks whose data is at risk. It returns fault.Precondition if
@@ -233,9 +233,9 @@ func (l Ledger) Ask(id plan.ID, w journal.Wish) error {
 	switch {
 	case err != nil:
 		return err
-	case e.Status.Phase == executor.Proposed && w == journal.WishCancel:
+	case e.Status.Phase == plan.Proposed && w == journal.WishCancel:
 		return journal.Withdraw(l.Dir, e.Plan.ID)
-	case e.Status.Phase == executor.Proposed:
+	case e.Status.Phase == plan.Proposed:
 		return fault.New(fault.Precondition, "plan %s is not approved: there is nothing to pause", e.Plan.ID)
 	case e.Status.Phase.Final():
 		return fault.New(fault.Precondition, "plan %s has already finished (%s)", e.Plan.ID, e.Status)
@@ -249,7 +249,7 @@ func (l Ledger) Resume(id plan.ID) error {
 	switch {
 	case err != nil:
 		return err
-	case e.Status.Phase == executor.Proposed:
+	case e.Status.Phase == plan.Proposed:
 		return fault.New(fault.Precondition, "plan %s is not approved: run `holdfast plan approve %s`", e.Plan.ID, shell.Quote(string(e.Plan.ID)))
 	case e.Status.Phase.Final():
 		return fault.New(fault.Precondition, "plan %s has already finished (%s)", e.Plan.ID, e.Status)
@@ -279,7 +279,7 @@ func Next(list []Entry, skip func(plan.ID) bool) (Entry, bool) {
 	var ready []Entry
 	for _, e := range list {
 		// A started step continues during a pause, so that it can be throttled.
-		runs := e.Status.Phase == executor.Running || e.Status.Phase == executor.Waiting && !e.Pausing
+		runs := e.Status.Phase == plan.Running || e.Status.Phase == plan.Waiting && !e.Pausing
 		if e.Err == nil && runs && !e.Cancelling && !skip(e.Plan.ID) {
 			ready = append(ready, e)
 		}
@@ -293,7 +293,7 @@ func Next(list []Entry, skip func(plan.ID) bool) (Entry, bool) {
 }
 
 func rank(e Entry) int {
-	if e.Status.Phase == executor.Running {
+	if e.Status.Phase == plan.Running {
 		return 0
 	}
 	return 1

@@ -102,7 +102,7 @@ func TestAnAbandonedPlanLeadsToWhatItLeft(t *testing.T) {
 		t.Fatal("its parent is another")
 	}
 	approve(t, l, three)
-	if e, err := l.Find(one.ID); err != nil || e.Status.Phase != executor.GivenUp || !strings.Contains(e.Status.String(), "its disk died") {
+	if e, err := l.Find(one.ID); err != nil || e.Status.Phase != plan.Abandoned || !strings.Contains(e.Status.String(), "its disk died") {
 		t.Fatal(e.Status, err)
 	}
 	if err := l.Resume(one.ID); !errors.Is(err, fault.Precondition) {
@@ -144,11 +144,11 @@ func TestAPlanThatWasDroppedCanBeMadeAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		for again := range 2 {
-			if e, err := l.Propose(p); err != nil || e.Status.Phase != executor.Proposed {
+			if e, err := l.Propose(p); err != nil || e.Status.Phase != plan.Proposed {
 				t.Fatalf("%s, time %d: %s, %v", name, again, e.Status, err)
 			}
 			approve(t, l, p)
-			if e, err := l.Find(p.ID); err != nil || e.Status.Phase != executor.Waiting || e.Cancelling {
+			if e, err := l.Find(p.ID); err != nil || e.Status.Phase != plan.Waiting || e.Cancelling {
 				t.Fatalf("%s, time %d: %s, %v", name, again, e.Status, err)
 			}
 			drop(t, l, p)
@@ -169,20 +169,20 @@ func TestACancelledPlanThatHasChangedSomethingIsNotMadeAgain(t *testing.T) {
 	approve(t, l, p)
 	write(t, l, p, executor.Record{Event: executor.StepBegun}, executor.Record{Event: executor.StepVerified},
 		executor.Record{Event: executor.Cancelled, Step: 1})
-	if e, err := l.Propose(p); err != nil || e.Status.Phase != executor.Ended {
+	if e, err := l.Propose(p); err != nil || e.Status.Phase != plan.Cancelled {
 		t.Errorf("%s, %v", e.Status, err)
 	}
 }
 
 func TestTheNextPlanIsTheOneThatWasBegun(t *testing.T) {
-	entry := func(id plan.ID, phase executor.Phase, at int64) ledger.Entry {
+	entry := func(id plan.ID, phase plan.Phase, at int64) ledger.Entry {
 		return ledger.Entry{Plan: plan.Plan{ID: id}, Status: executor.Status{Phase: phase, Since: time.Unix(at, 0)}}
 	}
 	none := func(plan.ID) bool { return false }
 	list := []ledger.Entry{
-		entry("stopped", executor.Failed, 1), entry("done", executor.Succeeded, 1), entry("held", executor.Held, 1),
-		entry("proposed", executor.Proposed, 1),
-		entry("waits", executor.Waiting, 2), entry("later", executor.Running, 9), entry("begun", executor.Running, 5),
+		entry("stopped", plan.Stopped, 1), entry("done", plan.Completed, 1), entry("held", plan.Paused, 1),
+		entry("proposed", plan.Proposed, 1),
+		entry("waits", plan.Waiting, 2), entry("later", plan.Running, 9), entry("begun", plan.Running, 5),
 	}
 	if e, ok := ledger.Next(list, none); !ok || e.Plan.ID != "begun" {
 		t.Error(e.Plan.ID, ok)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
@@ -27,13 +26,13 @@ const (
 func TestPlansOfTheReleasedVersionAreWhereTheyWere(t *testing.T) {
 	l := ledger.Of("testdata/released")
 	for id, want := range map[plan.ID]struct {
-		phase       executor.Phase
+		phase       plan.Phase
 		step, steps int
 		pausing     bool
 	}{
-		releasedMade:   {executor.Succeeded, 9, 9, false},
-		releasedPaused: {executor.Running, 4, 9, true},
-		releasedWaits:  {executor.Proposed, 0, 7, false},
+		releasedMade:   {plan.Completed, 9, 9, false},
+		releasedPaused: {plan.Running, 4, 9, true},
+		releasedWaits:  {plan.Proposed, 0, 7, false},
 	} {
 		e, err := l.Find(id)
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
@@ -53,7 +52,7 @@ func TestThePlanOfADeadMachineIsKnownHoweverOftenItIsCutOff(t *testing.T) {
 		}
 		e, err := a.book.Find(p.ID)
 		again, bad := journal.Read(a.book.Dir, p.ID)
-		if err := errors.Join(err, bad); err != nil || len(again.Records) != len(whole.Records) || e.Status.Phase != executor.Failed ||
+		if err := errors.Join(err, bad); err != nil || len(again.Records) != len(whole.Records) || e.Status.Phase != plan.Stopped ||
 			e.Status.Step != verified {
 			t.Errorf("cut off after %d records: %+v, %v", cut, e.Status, err)
 		}

@@ -13,22 +13,11 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-)
-
-// The phases of plans, as the coordinators name them.
-const (
-	proposed  = "proposed"
-	approved  = "approved"
-	running   = "running"
-	cancelled = "cancelled"
-	completed = "completed"
-	abandoned = "abandoned"
 )
 
 // forwardProposals passes local proposals to the coordinators, which store them from then on.
@@ -37,7 +26,7 @@ func (u *Uplink) forwardProposals(ctx context.Context, local []agentapi.Plan) er
 		return !slices.ContainsFunc(local, func(p agentapi.Plan) bool { return p.Plan.ID == id })
 	})
 	for _, p := range local {
-		if p.Status.Phase != executor.Proposed || p.Error != "" || u.inBackoff(p.Plan.ID) {
+		if p.Status.Phase != plan.Proposed || p.Error != "" || u.inBackoff(p.Plan.ID) {
 			continue
 		}
 		yields, err := u.yields(ctx, p.Plan)
@@ -186,7 +175,7 @@ func (u *Uplink) newestProposals() map[string]plan.ID {
 	newest := map[string]plan.ID{}
 	for id, m := range u.plans {
 		other := u.plans[newest[m.GetSubject()]]
-		if m.GetPhase() == proposed && (other == nil || m.GetProposed().AsTime().After(other.GetProposed().AsTime())) {
+		if coordinatorapi.PhaseOf(m) == plan.Proposed && (other == nil || m.GetProposed().AsTime().After(other.GetProposed().AsTime())) {
 			newest[m.GetSubject()] = id
 		}
 	}
@@ -197,7 +186,8 @@ func (u *Uplink) newestProposals() map[string]plan.ID {
 func (u *Uplink) withdraw(ctx context.Context, local []agentapi.Plan) error {
 	outdated := u.Agent.Outdated()
 	for id, m := range u.plans {
-		if m.GetPhase() != proposed || m.GetProposedBy() != "agent/"+u.Node || !slices.Contains(outdated, id) && !u.hasLostDisk(ctx, m, local) {
+		isOwn := coordinatorapi.PhaseOf(m) == plan.Proposed && m.GetProposedBy() == "agent/"+u.Node
+		if !isOwn || !slices.Contains(outdated, id) && !u.hasLostDisk(ctx, m, local) {
 			continue
 		}
 		_, err := call(ctx, u, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {
@@ -218,7 +208,7 @@ func (u *Uplink) hasLostDisk(ctx context.Context, proposal *v1.Plan, local []age
 	return err == nil && slices.ContainsFunc(local, func(other agentapi.Plan) bool {
 		isTaken := func(id plan.DiskID) bool { return slices.Contains(other.Plan.Of(plan.Take), id) }
 		return other.Plan.ID != p.ID && other.Status.Step > 0 && other.Status.Moved.After(proposal.GetProposed().AsTime()) &&
-			other.Status.Phase != executor.GivenUp && slices.ContainsFunc(p.Of(plan.Take), isTaken)
+			other.Status.Phase != plan.Abandoned && slices.ContainsFunc(p.Of(plan.Take), isTaken)
 	})
 }
 
@@ -288,7 +278,7 @@ func (u *Uplink) applyDecisions(ctx context.Context, local []agentapi.Plan) erro
 	over := map[plan.ID]string{}
 	for _, p := range local {
 		id := p.Plan.ID
-		if p.Status.Phase == executor.Proposed || p.Status.Phase.Final() || p.Error != "" {
+		if p.Status.Phase == plan.Proposed || p.Status.Phase.Final() || p.Error != "" {
 			continue
 		}
 		m, err := u.decided(ctx, id)
@@ -337,12 +327,8 @@ func (u *Uplink) decided(ctx context.Context, id plan.ID) (*v1.Plan, error) {
 
 // isFinal reports whether the coordinators' decision on a plan is final. It can change only if the plan appears in their list again.
 func isFinal(m *v1.Plan) bool {
-	switch m.GetPhase() {
-	case "", cancelled, completed, abandoned:
-		return true
-	default:
-		return false
-	}
+	phase := coordinatorapi.PhaseOf(m)
+	return phase == "" || phase == plan.Cancelled || phase.Final()
 }
 
 // sendOrder gives the agent an order, with a timeout so that a hung disk cannot block other orders.
@@ -355,15 +341,15 @@ func (u *Uplink) sendOrder(ctx context.Context, o agent.Order) error {
 
 // orderFor returns the order that applies the coordinators' decision to a started plan, if one is needed. It is pure.
 func orderFor(p agentapi.Plan, m *v1.Plan) agent.Order {
-	moves := p.Status.Phase.Moves()
+	moves, phase := p.Status.Phase.Moves(), coordinatorapi.PhaseOf(m)
 	switch {
-	case m.GetPhase() == abandoned:
+	case phase == plan.Abandoned:
 		return agent.Order{Do: agentapi.Abandon, Token: p.Plan.Token()}
-	case moves && !p.Cancelling && (m.GetCancelling() || m.GetPhase() == cancelled):
+	case moves && !p.Cancelling && (m.GetCancelling() || phase == plan.Cancelled):
 		return agent.Order{Do: agentapi.Cancel}
 	case moves && !p.Pausing && m.GetPausedBy() != "":
 		return agent.Order{Do: agentapi.Pause}
-	case moves && (p.Pausing || p.Cancelling) && m.GetPhase() == running && m.GetPausedBy() == "" && !m.GetCancelling():
+	case moves && (p.Pausing || p.Cancelling) && phase == plan.Running && m.GetPausedBy() == "" && !m.GetCancelling():
 		return agent.Order{Do: agentapi.Resume} // paused and resumed in one step: no new lease will resume the plan
 	default:
 		return agent.Order{}
@@ -375,7 +361,7 @@ func orderFor(p agentapi.Plan, m *v1.Plan) agent.Order {
 func next(plans map[plan.ID]*v1.Plan, node string) *v1.Plan {
 	var ready []*v1.Plan
 	for _, m := range plans {
-		if m.GetWorker() == node && (m.GetPhase() == approved || m.GetPhase() == running) && m.GetPausedBy() == "" {
+		if m.GetWorker() == node && coordinatorapi.PhaseOf(m).Moves() && m.GetPausedBy() == "" {
 			ready = append(ready, m)
 		}
 	}
@@ -383,8 +369,8 @@ func next(plans map[plan.ID]*v1.Plan, node string) *v1.Plan {
 		return nil
 	}
 	return slices.MinFunc(ready, func(a, b *v1.Plan) int {
-		if (a.GetPhase() == running) != (b.GetPhase() == running) {
-			if a.GetPhase() == running {
+		if (coordinatorapi.PhaseOf(a) == plan.Running) != (coordinatorapi.PhaseOf(b) == plan.Running) {
+			if coordinatorapi.PhaseOf(a) == plan.Running {
 				return -1
 			}
 			return 1

@@ -85,7 +85,7 @@ func (c *coordinators) ProposePlan(context.Context, *v1.ProposePlanRequest) (*v1
 
 func (c *coordinators) ChangePlan(_ context.Context, r *v1.ChangePlanRequest) (*v1.Plan, error) {
 	defer c.called("ChangePlan " + r.GetId())()
-	c.plans[plan.ID(r.GetId())] = &v1.Plan{Id: r.GetId(), Phase: cancelled}
+	c.plans[plan.ID(r.GetId())] = &v1.Plan{Id: r.GetId(), Phase: "cancelled"}
 	return &v1.Plan{}, nil
 }
 
@@ -174,16 +174,16 @@ func joined(t *testing.T, c *coordinators, m *machine) *Uplink {
 	})
 }
 
-func local(id plan.ID, phase executor.Phase) agentapi.Plan {
+func local(id plan.ID, phase plan.Phase) agentapi.Plan {
 	return agentapi.Plan{Plan: plan.Plan{ID: id, Subject: "stack " + string(id)}, Status: executor.Status{Plan: id, Phase: phase}}
 }
 
 func TestOnePlanThatCannotBeGivenUpKeepsNothingFromTheOthers(t *testing.T) {
 	c := &coordinators{plans: map[plan.ID]*v1.Plan{
-		"a": {Id: "a", Phase: abandoned}, "b": {Id: "b", Phase: cancelled}, "c": {Id: "c", Phase: running, PausedBy: "admin/minji"},
+		"a": {Id: "a", Phase: "abandoned"}, "b": {Id: "b", Phase: "cancelled"}, "c": {Id: "c", Phase: "running", PausedBy: "admin/minji"},
 	}}
 	m := &machine{
-		plans: []agentapi.Plan{local("a", executor.Running), local("b", executor.Running), local("c", executor.Running)},
+		plans: []agentapi.Plan{local("a", plan.Running), local("b", plan.Running), local("c", plan.Running)},
 		take: map[plan.ID]func(context.Context) error{
 			"a": func(context.Context) error { return fault.New(fault.Precondition, "the stack is in use") },
 		},
@@ -205,14 +205,14 @@ func TestOnePlanThatCannotBeGivenUpKeepsNothingFromTheOthers(t *testing.T) {
 func TestADiskThatHangsKeepsNoOrderWaitingForEver(t *testing.T) {
 	deadline := make(chan bool, 1)
 	m := &machine{
-		plans: []agentapi.Plan{local("a", executor.Running)},
+		plans: []agentapi.Plan{local("a", plan.Running)},
 		take: map[plan.ID]func(context.Context) error{"a": func(ctx context.Context) error {
 			_, has := ctx.Deadline()
 			deadline <- has
 			return nil
 		}},
 	}
-	u := joined(t, &coordinators{plans: map[plan.ID]*v1.Plan{"a": {Id: "a", Phase: abandoned}}}, m)
+	u := joined(t, &coordinators{plans: map[plan.ID]*v1.Plan{"a": {Id: "a", Phase: "abandoned"}}}, m)
 	if err := u.reconcile(t.Context()); err != nil || !<-deadline {
 		t.Errorf("the agent may take as long as it likes: %v", err)
 	}
@@ -220,7 +220,7 @@ func TestADiskThatHangsKeepsNoOrderWaitingForEver(t *testing.T) {
 
 func TestAProposalThatIsRefusedIsNotSentInEveryRound(t *testing.T) {
 	c := &coordinators{refuse: fault.New(fault.Precondition, "too many plans wait")}
-	u := joined(t, c, &machine{plans: []agentapi.Plan{local("p", executor.Proposed)}})
+	u := joined(t, c, &machine{plans: []agentapi.Plan{local("p", plan.Proposed)}})
 	for range 50 {
 		if err := u.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
@@ -243,10 +243,10 @@ func TestAProposalThatIsRefusedIsNotSentInEveryRound(t *testing.T) {
 func TestAnAutomaticProposalDoesNotMakeTheUsersPlanStale(t *testing.T) {
 	for age, wantSent := range map[time.Duration]int{time.Minute: 0, 2 * time.Hour: 1} {
 		listed := func(id string, age time.Duration) *v1.Plan {
-			return &v1.Plan{Id: id, Phase: proposed, Subject: "osd 1 on n1", Proposed: timestamppb.New(time.Now().Add(-age))}
+			return &v1.Plan{Id: id, Phase: "proposed", Subject: "osd 1 on n1", Proposed: timestamppb.New(time.Now().Add(-age))}
 		}
 		c := &coordinators{plans: map[plan.ID]*v1.Plan{"user": listed("user", age), "earlier": listed("earlier", 3*time.Hour)}}
-		automatic := local("automatic", executor.Proposed)
+		automatic := local("automatic", plan.Proposed)
 		automatic.Plan.Subject = "osd 1"
 		u := joined(t, c, &machine{plans: []agentapi.Plan{automatic}})
 		u.bodies = map[plan.ID]plan.Plan{"user": {ID: "user", Subject: "osd 1"}, "earlier": {ID: "earlier", Subject: "osd 1"}}
@@ -267,8 +267,8 @@ func TestAnAutomaticProposalDoesNotMakeTheUsersPlanStale(t *testing.T) {
 }
 
 func TestWhatIsOverIsAskedForOnce(t *testing.T) {
-	c := &coordinators{plans: map[plan.ID]*v1.Plan{"done": {Id: "done", Phase: completed}}}
-	u := joined(t, c, &machine{plans: []agentapi.Plan{local("done", executor.Held), local("old", executor.Held)}})
+	c := &coordinators{plans: map[plan.ID]*v1.Plan{"done": {Id: "done", Phase: "completed"}}}
+	u := joined(t, c, &machine{plans: []agentapi.Plan{local("done", plan.Paused), local("old", plan.Paused)}})
 	for range 5 {
 		if err := u.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
@@ -281,8 +281,8 @@ func TestWhatIsOverIsAskedForOnce(t *testing.T) {
 
 func TestOutdatedProposalsAreTakenBack(t *testing.T) {
 	c := &coordinators{plans: map[plan.ID]*v1.Plan{
-		"old": {Id: "old", Phase: proposed, ProposedBy: "agent/n1"}, "taken": {Id: "taken", Phase: approved, ProposedBy: "agent/n1"},
-		"mine": {Id: "mine", Phase: proposed, ProposedBy: "admin/minji"},
+		"old": {Id: "old", Phase: "proposed", ProposedBy: "agent/n1"}, "taken": {Id: "taken", Phase: "approved", ProposedBy: "agent/n1"},
+		"mine": {Id: "mine", Phase: "proposed", ProposedBy: "admin/minji"},
 	}}
 	u := joined(t, c, &machine{})
 	u.bodies = map[plan.ID]plan.Plan{"old": {Subject: "a"}, "mine": {Subject: "b"}}
@@ -309,7 +309,7 @@ func TestWorkIsTakenToldAndGivenBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &coordinators{
-		plans:  map[plan.ID]*v1.Plan{p.ID: {Id: string(p.ID), Phase: approved, Worker: "n1", Approved: timestamppb.Now()}},
+		plans:  map[plan.ID]*v1.Plan{p.ID: {Id: string(p.ID), Phase: "approved", Worker: "n1", Approved: timestamppb.Now()}},
 		work:   &v1.Work{Lease: &v1.Lease{Holder: "n1", Term: 9}, Plan: body, Records: []byte(`[]`)},
 		denied: fault.New(fault.Precondition, "it is paused"),
 	}
@@ -321,18 +321,18 @@ func TestWorkIsTakenToldAndGivenBack(t *testing.T) {
 	c.denied, c.orders = nil, &v1.Orders{Lease: &v1.Lease{Holder: "n1", Term: 9}}
 	journal := []executor.Record{{Event: executor.StepBegun}}
 	u.Records = func(plan.ID) ([]executor.Record, error) { return journal, nil }
-	running := local(p.ID, executor.Running)
+	running := local(p.ID, plan.Running)
 	m.plans = []agentapi.Plan{running}
 	if err := u.reconcile(t.Context()); err != nil || u.work == nil || !slices.Equal(m.ordered(p.ID), []agentapi.Verb{agentapi.Approve}) ||
 		m.orders[0].Term != 9 {
 		t.Fatalf("with a lease: %v, %v", m.orders, err)
 	}
 	journal = append(journal, executor.Record{Event: executor.StepVerified})
-	c.orders = &v1.Orders{Phase: cancelled} // the lease ends with this report
+	c.orders = &v1.Orders{Phase: "cancelled"} // the lease ends with this report
 	if err := u.reconcile(t.Context()); err != nil || u.work != nil || len(c.reported) != 2 || c.reported[1].Event != executor.StepVerified {
 		t.Fatalf("after the last step: %v, %v", c.reported, err)
 	}
-	c.plans[p.ID] = &v1.Plan{Id: string(p.ID), Phase: cancelled}
+	c.plans[p.ID] = &v1.Plan{Id: string(p.ID), Phase: "cancelled"}
 	if err := u.reconcile(t.Context()); err != nil || !slices.Contains(m.ordered(p.ID), agentapi.Cancel) {
 		t.Errorf("what was cancelled meanwhile goes on: %v, %v", m.orders, err)
 	}
@@ -352,7 +352,7 @@ func TestWhatTheAgentRefusesStopsThePlan(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &coordinators{
-		plans:  map[plan.ID]*v1.Plan{p.ID: {Id: string(p.ID), Phase: approved, Worker: "n1"}},
+		plans:  map[plan.ID]*v1.Plan{p.ID: {Id: string(p.ID), Phase: "approved", Worker: "n1"}},
 		work:   &v1.Work{Lease: &v1.Lease{Holder: "n1", Term: 9}, Plan: body, Records: []byte(`null`)},
 		orders: &v1.Orders{Phase: "stopped"},
 	}
@@ -366,9 +366,9 @@ func TestWhatTheAgentRefusesStopsThePlan(t *testing.T) {
 }
 
 func TestProposalIsWithdrawnWhenAnotherPlanTakesItsDisk(t *testing.T) {
-	waiting := func(id string) *v1.Plan { return &v1.Plan{Id: id, Phase: proposed, ProposedBy: "agent/n1"} }
+	waiting := func(id string) *v1.Plan { return &v1.Plan{Id: id, Phase: "proposed", ProposedBy: "agent/n1"} }
 	takes := func(id plan.DiskID) []plan.Disk { return []plan.Disk{{ID: id, Use: plan.Take}} }
-	done := local("done", executor.Succeeded)
+	done := local("done", plan.Completed)
 	done.Plan.Disks, done.Status.Step, done.Status.Moved = takes("d1"), 1, time.Now()
 	c := &coordinators{plans: map[plan.ID]*v1.Plan{"twin": waiting("twin"), "other": waiting("other")}}
 	u := joined(t, c, &machine{plans: []agentapi.Plan{done}})

@@ -13,8 +13,8 @@ import (
 )
 
 func TestWhatWasDecidedIsPassedOnOnce(t *testing.T) {
-	moving := agentapi.Plan{Status: executor.Status{Phase: executor.Running}}
-	pausing, cancelling, held := moving, moving, agentapi.Plan{Status: executor.Status{Phase: executor.Held}}
+	moving := agentapi.Plan{Status: executor.Status{Phase: plan.Running}}
+	pausing, cancelling, held := moving, moving, agentapi.Plan{Status: executor.Status{Phase: plan.Paused}}
 	pausing.Pausing, cancelling.Cancelling = true, true
 	for _, c := range []struct {
 		local  agentapi.Plan
@@ -47,12 +47,12 @@ func TestWhatWasDecidedIsPassedOnOnce(t *testing.T) {
 func TestWhatWasBegunIsNextAndThenTheOlderApproval(t *testing.T) {
 	at := func(n int64) *timestamppb.Timestamp { return timestamppb.New(time.Unix(n, 0)) }
 	plans := map[plan.ID]*v1.Plan{
-		"late":   {Id: "late", Worker: "n1", Phase: approved, Approved: at(9)},
-		"early":  {Id: "early", Worker: "n1", Phase: approved, Approved: at(1)},
-		"begun":  {Id: "begun", Worker: "n1", Phase: running, Approved: at(8)},
-		"other":  {Id: "other", Worker: "n2", Phase: running, Approved: at(0)},
-		"wished": {Id: "wished", Worker: "n1", Phase: proposed},
-		"paused": {Id: "paused", Worker: "n1", Phase: running, Approved: at(0), PausedBy: "coordinator"},
+		"late":   {Id: "late", Worker: "n1", Phase: "approved", Approved: at(9)},
+		"early":  {Id: "early", Worker: "n1", Phase: "approved", Approved: at(1)},
+		"begun":  {Id: "begun", Worker: "n1", Phase: "running", Approved: at(8)},
+		"other":  {Id: "other", Worker: "n2", Phase: "running", Approved: at(0)},
+		"wished": {Id: "wished", Worker: "n1", Phase: "proposed"},
+		"paused": {Id: "paused", Worker: "n1", Phase: "running", Approved: at(0), PausedBy: "coordinator"},
 	}
 	for _, want := range []string{"begun", "early", "late", ""} {
 		if got := next(plans, "n1"); got.GetId() != want {

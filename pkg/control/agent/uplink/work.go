@@ -99,7 +99,7 @@ func (u *Uplink) order(ctx context.Context, p plan.Plan, local []agentapi.Plan) 
 // needsResume reports whether a local plan needs a resume order to continue.
 func needsResume(p agentapi.Plan) bool {
 	switch p.Status.Phase {
-	case executor.Failed, executor.Ended, executor.Held:
+	case plan.Stopped, plan.Cancelled, plan.Paused:
 		return true
 	default:
 		return p.Pausing || p.Cancelling
@@ -161,12 +161,12 @@ func (u *Uplink) reportProgress(ctx context.Context, w *work) error {
 	}
 	s := list[at].Status
 	switch {
-	case s.Phase == executor.Failed: // the plan could not start, so it has no journal
+	case s.Phase == plan.Stopped: // the plan could not start, so it has no journal
 		return u.send(ctx, executor.Record{Event: executor.Stopped, Step: w.step, Error: s.Error})
-	case s.Phase == executor.Held:
+	case s.Phase == plan.Paused:
 		u.work = nil // drop the lease until the plan is resumed
 		return nil
-	case s.Phase == executor.Running && s.Step == w.step && w.isDue(s.Progress):
+	case s.Phase == plan.Running && s.Step == w.step && w.isDue(s.Progress):
 		w.progressAt = time.Now()
 		return u.send(ctx, executor.Record{Event: executor.StepProgress, Step: s.Step, Progress: &s.Progress})
 	case time.Since(w.renewed) < renewAfter:

@@ -93,7 +93,7 @@ func (d *driver) step(id plan.ID, term uint64, step int, e executor.Event) fsm.O
 	return o
 }
 
-func (d *driver) phase(id plan.ID) fsm.Phase { return d.s.Plans[id].Phase }
+func (d *driver) phase(id plan.ID) plan.Phase { return d.s.Plans[id].Phase }
 
 // sample returns a plan with one step for the node and one for the coordinator, computed from a subject's state.
 func sample(t testing.TB, subject, state string, disks ...string) plan.Plan {
@@ -146,7 +146,7 @@ func TestAPlanGoesFromHandToHandAndEndsInItsState(t *testing.T) {
 		t.Errorf("the next step is for another, and the lease is kept: %+v", o)
 	}
 	c := d.lease(p.ID, fsm.Coordinator)
-	if o := d.step(p.ID, c.Lease.Term, 1, executor.StepVerified); o.Phase != fsm.Completed {
+	if o := d.step(p.ID, c.Lease.Term, 1, executor.StepVerified); o.Phase != plan.Completed {
 		t.Errorf("%+v", o)
 	}
 	if got := string(d.s.Subjects["stack 미디어"].State); got != string(p.State) {
@@ -191,11 +191,11 @@ func TestPauseCancelAndAbandonHoldBetweenSteps(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 	d.must(&fsm.Cancel{Plan: p.ID})
-	if d.phase(p.ID) != fsm.Running {
+	if d.phase(p.ID) != plan.Running {
 		t.Error("cancelled in the middle of a step")
 	}
 	d.refused(fault.Busy, "works on", &fsm.Abandon{Plan: p.ID})
-	if o := d.step(p.ID, w.Lease.Term, 0, executor.StepVerified); o.Phase != fsm.Cancelled {
+	if o := d.step(p.ID, w.Lease.Term, 0, executor.StepVerified); o.Phase != plan.Cancelled {
 		t.Errorf("%+v", o)
 	}
 	other := sample(t, "stack 미디어", `{"disks":["A"]}`, "E")
@@ -221,10 +221,10 @@ func TestWhatTheCoordinatorHasBegunItEndsBeforeAPlanIsGivenUp(t *testing.T) {
 	d.must(&fsm.Cancel{Plan: p.ID})
 	d.refused(fault.Precondition, "being cancelled", &fsm.TakeLease{Plan: p.ID, Holder: "n1", For: time.Minute})
 	d.refused(fault.Busy, "cancel it", &fsm.Abandon{Plan: p.ID})
-	if e := d.s.Plans[p.ID]; !e.Cancel || e.Phase != fsm.Running {
+	if e := d.s.Plans[p.ID]; !e.Cancel || e.Phase != plan.Running {
 		t.Errorf("the plan is %s, to be cancelled: %v", e.Phase, e.Cancel)
 	}
-	if err := d.do(fsm.Coordinator, "", &fsm.Cancel{Plan: p.ID}).Err(); err != nil || d.phase(p.ID) != fsm.Cancelled {
+	if err := d.do(fsm.Coordinator, "", &fsm.Cancel{Plan: p.ID}).Err(); err != nil || d.phase(p.ID) != plan.Cancelled {
 		t.Errorf("who leads has ended it: %v, and it is %s", err, d.phase(p.ID))
 	}
 	d.must(&fsm.Abandon{Plan: p.ID})
@@ -257,7 +257,7 @@ func TestALateWordOfAnEarlierStepTakesTheWorkFromNobody(t *testing.T) {
 			d.step(p.ID, w.Lease.Term, 0, executor.StepVerified)
 			d.step(p.ID, w.Lease.Term, 1, executor.StepBegun)
 			d.must(wish(p.ID))
-			if o := d.step(p.ID, w.Lease.Term, 0, executor.StepVerified); o.Lease == nil || o.Phase != fsm.Running {
+			if o := d.step(p.ID, w.Lease.Term, 0, executor.StepVerified); o.Lease == nil || o.Phase != plan.Running {
 				t.Errorf("in the middle of step 2 its holder hears %+v", o)
 			}
 			d.refused(fault.Busy, "works on", &fsm.Abandon{Plan: p.ID})
@@ -295,7 +295,7 @@ func TestAPersonsWordStandsAboveTheCoordinators(t *testing.T) {
 	}
 	d.now = d.now.Add(time.Hour) // the worker has died
 	d.refused(fault.Precondition, "cancelled", &fsm.TakeLease{Plan: p.ID, Holder: "n1", For: time.Minute})
-	if d.phase(p.ID) != fsm.Cancelled {
+	if d.phase(p.ID) != plan.Cancelled {
 		t.Errorf("the plan is %s", d.phase(p.ID))
 	}
 }
@@ -310,14 +310,14 @@ func TestWhoProposedMayTakeItBackUntilItIsApproved(t *testing.T) {
 	if err := own("agent/n2"); !errors.Is(err, fault.Denied) {
 		t.Errorf("another does: %v", err)
 	}
-	if err := own("agent/n1"); err != nil || d.phase(p.ID) != fsm.Cancelled {
+	if err := own("agent/n1"); err != nil || d.phase(p.ID) != plan.Cancelled {
 		t.Errorf("it is %s: %v", d.phase(p.ID), err)
 	}
 	if err := d.do("agent/n1", "", &fsm.Propose{Plan: p, Node: "n1"}).Err(); err != nil {
 		t.Fatal(err)
 	}
 	d.must(&fsm.Approve{Plan: p.ID, Token: "B"})
-	if err := own("agent/n1"); !errors.Is(err, fault.Precondition) || d.phase(p.ID) != fsm.Approved {
+	if err := own("agent/n1"); !errors.Is(err, fault.Precondition) || d.phase(p.ID) != plan.Approved {
 		t.Errorf("what a person has approved is %s: %v", d.phase(p.ID), err)
 	}
 }
@@ -368,7 +368,7 @@ func TestAPolicyApprovesWhatTakesNoDisk(t *testing.T) {
 	free, taking := sample(t, "stack 미디어", `{"disks":["A"]}`), sample(t, "stack 미디어", `{"disks":["A"]}`, "B")
 	d.must(&fsm.Propose{Plan: taking, Node: "n1"})
 	d.must(&fsm.Propose{Plan: free, Node: "n1"})
-	if d.phase(taking.ID) != fsm.Proposed || d.phase(free.ID) != fsm.Approved || d.s.Plans[free.ID].Approval.By != "policy cluster" {
+	if d.phase(taking.ID) != plan.Proposed || d.phase(free.ID) != plan.Approved || d.s.Plans[free.ID].Approval.By != "policy cluster" {
 		t.Errorf("%s, %s", d.phase(taking.ID), d.phase(free.ID))
 	}
 }
@@ -387,11 +387,11 @@ func TestAPoolsPolicyApprovesNoPlans(t *testing.T) {
 	propose := fsm.NewCommand("minji", "", d.now, &fsm.Propose{Plan: p, Node: "n1"})
 	propose.Version = 3
 	before := restored(t, d.s)
-	if err := before.Apply(propose).Err(); err != nil || before.Plans[p.ID].Phase != fsm.Approved {
+	if err := before.Apply(propose).Err(); err != nil || before.Plans[p.ID].Phase != plan.Approved {
 		t.Errorf("an old log gives another state: %v", err)
 	}
 	d.must(&fsm.Propose{Plan: p, Node: "n1"})
-	if d.phase(p.ID) != fsm.Proposed {
+	if d.phase(p.ID) != plan.Proposed {
 		t.Errorf("the policy of a pool has made it %s", d.phase(p.ID))
 	}
 }
@@ -489,7 +489,7 @@ func holds(t *testing.T, s *fsm.State) {
 	t.Helper()
 	disks, subjects := map[plan.DiskID]plan.ID{}, map[string]plan.ID{}
 	for id, e := range s.Plans {
-		if e.Lease != nil && (e.Phase != fsm.Approved && e.Phase != fsm.Running || e.Lease.Term > s.Term) {
+		if e.Lease != nil && (e.Phase != plan.Approved && e.Phase != plan.Running || e.Lease.Term > s.Term) {
 			t.Fatalf("plan %s is %s and has a lease", id, e.Phase)
 		}
 		if !e.Held() {
@@ -547,7 +547,7 @@ func TestSubjectsOfNodesAreKeptApart(t *testing.T) {
 	d.step(p.ID, w.Lease.Term, 0, executor.StepVerified)
 	w = d.lease(p.ID, fsm.Coordinator)
 	d.step(p.ID, w.Lease.Term, 1, executor.StepVerified)
-	if _, known := d.s.Subjects["osd 3 on n1"]; known || d.phase(p.ID) != fsm.Completed || d.s.Subjects["osd 3 on n2"].Hash == "" {
+	if _, known := d.s.Subjects["osd 3 on n1"]; known || d.phase(p.ID) != plan.Completed || d.s.Subjects["osd 3 on n2"].Hash == "" {
 		t.Fatalf("%s: %v", d.phase(p.ID), d.s.Subjects)
 	}
 }

@@ -21,7 +21,7 @@ func (b *TakeLease) apply(s *State, c Command) (any, error) {
 		return nil, err
 	}
 	if e.Cancel && !s.hasActiveLease(e) && (c.Version < 3 || !e.isMidStep()) { // the worker that should have stopped the plan has died
-		s.finishPlan(c, e, Cancelled)
+		s.finishPlan(c, e, plan.Cancelled)
 		s.recordEvent(c, string(b.Plan), "cancelled; its worker is gone")
 	}
 	if err := s.checkWorkable(e, b.Holder); err != nil {
@@ -49,7 +49,7 @@ func (s *State) nextTerm(c Command) uint64 {
 func (s *State) checkWorkable(e *Entry, holder string) error {
 	id := e.Plan.ID
 	switch {
-	case e.Phase != Approved && e.Phase != Running:
+	case e.Phase != plan.Approved && e.Phase != plan.Running:
 		return fault.New(fault.Precondition, "plan %s is %s", id, e.Phase)
 	case e.Pause != nil:
 		return fault.New(fault.Precondition, "plan %s is paused by %s: %s", id, e.Pause.By, e.Pause.Why)
@@ -66,8 +66,8 @@ func (s *State) checkWorkable(e *Entry, holder string) error {
 
 // Orders holds the response to a lease holder's report.
 type Orders struct {
-	Lease *Lease `json:"lease,omitempty"` // nil if this report released the lease
-	Phase Phase  `json:"phase"`
+	Lease *Lease     `json:"lease,omitempty"` // nil if this report released the lease
+	Phase plan.Phase `json:"phase"`
 	// Rest gives the reason why no further step may start. It is empty if the next step may start.
 	Rest string `json:"rest,omitempty"`
 }
@@ -151,18 +151,18 @@ func (s *State) updatePhase(c Command, e *Entry, r executor.Record) {
 	_, started := executor.Reached(e.Records)
 	switch {
 	case r.Event == executor.Stopped:
-		e.Phase, e.Lease = Stopped, nil
+		e.Phase, e.Lease = plan.Stopped, nil
 		s.recordEvent(c, string(e.Plan.ID), "stopped: %s", r.Error)
 	case r.Event == executor.Cancelled:
-		s.finishPlan(c, e, Cancelled)
+		s.finishPlan(c, e, plan.Cancelled)
 		s.recordEvent(c, string(e.Plan.ID), "cancelled before step %d of %d", r.Step+1, len(e.Plan.Steps))
 	case r.Event != executor.StepVerified:
-		e.Phase = Running
+		e.Phase = plan.Running
 	case at >= len(e.Plan.Steps):
 		s.complete(c, e)
 	case started && c.Version >= 3: // a late record of an earlier step; the current step is running
 	case e.Cancel:
-		s.finishPlan(c, e, Cancelled)
+		s.finishPlan(c, e, plan.Cancelled)
 		s.recordEvent(c, string(e.Plan.ID), "cancelled before step %d of %d", at+1, len(e.Plan.Steps))
 	case e.Pause != nil || e.workerOf(at) != e.Lease.Holder:
 		e.Lease = nil
@@ -171,7 +171,7 @@ func (s *State) updatePhase(c Command, e *Entry, r executor.Record) {
 
 // complete finishes a plan whose steps are all verified. The subject now has the state that the plan predicted.
 func (s *State) complete(c Command, e *Entry) {
-	s.finishPlan(c, e, Completed)
+	s.finishPlan(c, e, plan.Completed)
 	e.Records = append(e.Records, executor.Record{Event: executor.Completed, Step: len(e.Plan.Steps), At: c.At})
 	state := e.Plan.State
 	hash, err := plan.Hash(state)

@@ -44,7 +44,7 @@ func (b *Propose) apply(s *State, c Command) (any, error) {
 		return nil, fault.New(fault.Precondition, "%d plans for node %s wait for approval: cancel those that nobody wants",
 			maxNodeProposals, b.Node)
 	}
-	e := &Entry{Plan: p, Node: b.Node, On: b.Subject, Phase: Proposed, By: c.Who, At: c.At}
+	e := &Entry{Plan: p, Node: b.Node, On: b.Subject, Phase: plan.Proposed, By: c.Who, At: c.At}
 	e.Saw = s.Subjects[e.Subject()].State
 	if err := s.checkNotStale(e); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (b *Propose) apply(s *State, c Command) (any, error) {
 	s.Plans[p.ID] = e
 	s.recordEvent(c, string(p.ID), "proposed: %s: %s", e.Subject(), p.What)
 	if name := s.approvingPolicy(c, p); name != "" && s.checkConflicts(e) == nil {
-		e.Approval, e.Phase = &Approval{By: "policy " + name, At: c.At}, Approved
+		e.Approval, e.Phase = &Approval{By: "policy " + name, At: c.At}, plan.Approved
 		s.recordEvent(c, string(p.ID), "approved by policy %s", name)
 	}
 	return e.changed(), nil
@@ -61,8 +61,8 @@ func (b *Propose) apply(s *State, c Command) (any, error) {
 // Changed holds the result of a command on a plan. It omits the plan itself, because results are cached in the state and plans can be
 // large.
 type Changed struct {
-	Plan  plan.ID `json:"plan"`
-	Phase Phase   `json:"phase"`
+	Plan  plan.ID    `json:"plan"`
+	Phase plan.Phase `json:"phase"`
 }
 
 func (e *Entry) changed() Changed { return Changed{e.Plan.ID, e.Phase} }
@@ -71,7 +71,7 @@ func (e *Entry) changed() Changed { return Changed{e.Plan.ID, e.Phase} }
 func (s *State) proposals() int {
 	n := 0
 	for _, e := range s.Plans {
-		if e.Phase == Proposed {
+		if e.Phase == plan.Proposed {
 			n++
 		}
 	}
@@ -82,7 +82,7 @@ func (s *State) proposals() int {
 func (s *State) proposalsOf(node storage.NodeID) int {
 	n := 0
 	for _, e := range s.Plans {
-		if e.Phase == Proposed && e.Node == node {
+		if e.Phase == plan.Proposed && e.Node == node {
 			n++
 		}
 	}
@@ -177,10 +177,10 @@ func (b *Approve) apply(s *State, c Command) (any, error) {
 	if want := e.Plan.Token(); b.Token != want {
 		return nil, fault.New(fault.Denied, "approving plan %s asks for the token %q, which names what is at stake", b.Plan, want)
 	}
-	if e.Held() || e.Phase == Completed {
+	if e.Held() || e.Phase == plan.Completed {
 		return e.changed(), nil
 	}
-	if e.Phase != Proposed {
+	if e.Phase != plan.Proposed {
 		return nil, fault.New(fault.Precondition, "plan %s is %s: propose it anew", b.Plan, e.Phase)
 	}
 	if err := s.checkNotStale(e); err != nil {
@@ -189,7 +189,7 @@ func (b *Approve) apply(s *State, c Command) (any, error) {
 	if err := s.checkConflicts(e); err != nil {
 		return nil, err
 	}
-	e.Approval, e.Phase = &Approval{By: c.Who, At: c.At}, Approved
+	e.Approval, e.Phase = &Approval{By: c.Who, At: c.At}, plan.Approved
 	s.recordEvent(c, string(b.Plan), "approved")
 	return e.changed(), nil
 }
@@ -199,7 +199,7 @@ func (b *PausePlan) apply(s *State, c Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !e.Held() || e.Phase == Cancelled {
+	if !e.Held() || e.Phase == plan.Cancelled {
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to pause", b.Plan, e.Phase)
 	}
 	own := e.Pause != nil && e.Pause.By == Coordinator
@@ -226,12 +226,12 @@ func (b *Resume) apply(s *State, c Command) (any, error) {
 		}
 		return e.changed(), nil
 	}
-	if e.Pause == nil && !e.Cancel && e.Phase != Stopped && e.Phase != Cancelled {
+	if e.Pause == nil && !e.Cancel && e.Phase != plan.Stopped && e.Phase != plan.Cancelled {
 		return e.changed(), nil
 	}
 	e.Pause, e.Cancel, e.Ended = nil, false, time.Time{}
-	if e.Phase == Stopped || e.Phase == Cancelled {
-		e.Phase = Running
+	if e.Phase == plan.Stopped || e.Phase == plan.Cancelled {
+		e.Phase = plan.Running
 	}
 	s.recordEvent(c, string(b.Plan), "resumed")
 	return e.changed(), nil
@@ -247,9 +247,9 @@ func (b *Cancel) apply(s *State, c Command) (any, error) {
 	switch {
 	case b.Own && e.By != c.Who:
 		return nil, fault.New(fault.Denied, "plan %s is no proposal of %s", b.Plan, c.Who)
-	case e.Phase == Cancelled:
+	case e.Phase == plan.Cancelled:
 		return e.changed(), nil
-	case e.Over(), b.Own && e.Phase != Proposed:
+	case e.Over(), b.Own && e.Phase != plan.Proposed:
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to cancel", b.Plan, e.Phase)
 	case own && !e.Cancel:
 		return nil, fault.New(fault.Precondition, "the cancellation of plan %s was withdrawn", b.Plan)
@@ -257,7 +257,7 @@ func (b *Cancel) apply(s *State, c Command) (any, error) {
 		e.Cancel = true
 		s.recordEvent(c, string(b.Plan), "to be cancelled before its next step")
 	default:
-		s.finishPlan(c, e, Cancelled)
+		s.finishPlan(c, e, plan.Cancelled)
 		s.recordEvent(c, string(b.Plan), "cancelled")
 	}
 	return e.changed(), nil
@@ -269,20 +269,20 @@ func (b *Abandon) apply(s *State, c Command) (any, error) {
 		return nil, err
 	}
 	switch {
-	case e.Phase == Abandoned:
+	case e.Phase == plan.Abandoned:
 		return e.changed(), nil
 	case !e.Held():
 		return nil, fault.New(fault.Precondition, "plan %s is %s: there is nothing to abandon", b.Plan, e.Phase)
 	case s.hasActiveLease(e):
 		return nil, fault.New(fault.Busy, "%s works on plan %s now: cancel it first, it ends before its next step", e.Lease.Holder, b.Plan)
-	case c.Version >= 3 && e.Phase != Cancelled && e.isMidStep() && !s.isCancelOverdue(e):
+	case c.Version >= 3 && e.Phase != plan.Cancelled && e.isMidStep() && !s.isCancelOverdue(e):
 		return nil, fault.New(fault.Busy, "plan %s is in the middle of a step that the coordinators end first: cancel it, and abandon it then; "+
 			"where Ceph does not answer them, %v later", b.Plan, maxLeaseDuration)
 	}
 	if executor.Touched(e.Records) { // the subject's state must be reported again
 		delete(s.Subjects, e.Subject())
 	}
-	s.finishPlan(c, e, Abandoned)
+	s.finishPlan(c, e, plan.Abandoned)
 	s.recordEvent(c, string(b.Plan), "abandoned at step %d of %d", e.Status().Step+1, len(e.Plan.Steps))
 	return e.changed(), nil
 }
@@ -312,7 +312,7 @@ func (s *State) hasActiveLease(e *Entry) bool { return e.Lease != nil && e.Lease
 
 // finishPlan finishes a plan and prunes older finished plans. Old plans first lose the arguments of their steps, and are later removed
 // entirely.
-func (s *State) finishPlan(c Command, e *Entry, phase Phase) {
+func (s *State) finishPlan(c Command, e *Entry, phase plan.Phase) {
 	e.Phase, e.Ended, e.Lease, e.Pause, e.Cancel = phase, s.Clock, nil, nil, false
 	var over []*Entry
 	for _, o := range s.Plans {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 )
 
 // Restored prepares a state that was read from a backup for use. Plans that were running at the time of the backup may have been completed,
@@ -17,7 +19,7 @@ func (s *State) Restored(at time.Time, who string, after uint64) {
 	for _, id := range slices.Sorted(maps.Keys(s.Plans)) {
 		e := s.Plans[id]
 		e.Lease = nil
-		if e.Phase == Approved || e.Phase == Running || e.Phase == Stopped {
+		if e.Phase == plan.Approved || e.Phase == plan.Running || e.Phase == plan.Stopped {
 			e.Pause = &Pause{By: who, Why: "restored from a backup: look at what it has done since, then resume or abandon it", At: s.Clock}
 		}
 	}

@@ -232,7 +232,7 @@ func (sim *simulation) apply(m simMessage) {
 	a := sim.s.Apply(must(fsm.Decode(must(fsm.NewCommand("x", "", sim.now, b).Encode()))))
 	sim.note("%s: %s", said(b), cmp.Or(a.Message, "done"))
 	if approve, ok := b.(*fsm.Approve); ok && a.Err() == nil && len(sim.s.Plans[approve.Plan].Records) == 0 &&
-		sim.s.Plans[approve.Plan].Phase == fsm.Approved {
+		sim.s.Plans[approve.Plan].Phase == plan.Approved {
 		sim.approved(approve.Plan)
 	}
 	if isReport && a.Err() == nil && report.Record.Event == executor.StepVerified && before == report.Record.Step &&
@@ -318,7 +318,7 @@ func (sim *simulation) run() string {
 			return sim.wrong
 		}
 		for _, id := range slices.Sorted(maps.Keys(sim.s.Plans)) {
-			if sim.s.Plans[id].Phase != fsm.Completed {
+			if sim.s.Plans[id].Phase != plan.Completed {
 				continue
 			}
 			if n := sim.done[incarnation{id, sim.current[id]}]; n != len(sim.s.Plans[id].Plan.Steps) {

@@ -92,20 +92,6 @@ func (t Throttle) String() string {
 	return text
 }
 
-// Phase is the state of a plan.
-type Phase string
-
-// These are the phases of a plan. An approved or partly executed plan blocks other plans for its subject (see Entry.Held).
-const (
-	Proposed  Phase = "proposed"
-	Approved  Phase = "approved" // not started yet
-	Running   Phase = "running"  // started; the lease shows whether a worker is active
-	Stopped   Phase = "stopped"  // failed; continues when it is resumed
-	Cancelled Phase = "cancelled"
-	Completed Phase = "completed"
-	Abandoned Phase = "abandoned" // given up partway; its changes are not undone
-)
-
 // Entry is a plan and its progress.
 type Entry struct {
 	Plan plan.Plan `json:"plan"`
@@ -115,7 +101,7 @@ type Entry struct {
 	On string `json:"on,omitempty"`
 	// Saw holds the subject's state from which the plan was computed. It is used to show how the subject has changed since.
 	Saw      json.RawMessage `json:"saw,omitempty"`
-	Phase    Phase           `json:"phase"`
+	Phase    plan.Phase      `json:"phase"`
 	By       string          `json:"by"` // who proposed the plan
 	At       time.Time       `json:"at"`
 	Approval *Approval       `json:"approval,omitempty"`
@@ -169,9 +155,9 @@ func (e *Entry) Status() executor.Status { return executor.StatusOf(e.Plan, e.Re
 // Held reports whether the plan blocks other plans for its subject, because it is approved or partly executed.
 func (e *Entry) Held() bool {
 	switch e.Phase {
-	case Approved, Running, Stopped:
+	case plan.Approved, plan.Running, plan.Stopped:
 		return true
-	case Cancelled:
+	case plan.Cancelled:
 		return executor.Touched(e.Records)
 	default:
 		return false
@@ -180,7 +166,7 @@ func (e *Entry) Held() bool {
 
 // Over reports whether the plan has reached a final state.
 func (e *Entry) Over() bool {
-	return e.Phase == Completed || e.Phase == Abandoned || e.Phase == Cancelled && !executor.Touched(e.Records)
+	return e.Phase == plan.Completed || e.Phase == plan.Abandoned || e.Phase == plan.Cancelled && !executor.Touched(e.Records)
 }
 
 // Coordinator is the name of the lease holder for the steps that a coordinator runs itself.

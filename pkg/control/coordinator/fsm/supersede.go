@@ -19,7 +19,7 @@ func (b *Supersede) apply(s *State, c Command) (any, error) {
 	if err := s.checkReplaceable(e, b, hash); err != nil {
 		return nil, err
 	}
-	s.finishPlan(c, e, Abandoned)
+	s.finishPlan(c, e, plan.Abandoned)
 	e.Superseded = &Superseded{Why: b.Why}
 	s.Subjects[e.Plan.Subject] = Subject{State: bytes.Clone(b.State), Hash: hash}
 	if b.By == nil {
@@ -35,7 +35,7 @@ func (b *Supersede) apply(s *State, c Command) (any, error) {
 func (s *State) checkReplaceable(e *Entry, b *Supersede, hash string) error {
 	id := e.Plan.ID
 	switch {
-	case !e.Held() || e.Phase == Cancelled:
+	case !e.Held() || e.Phase == plan.Cancelled:
 		return fault.New(fault.Precondition, "plan %s is %s: there is nothing to supersede", id, e.Phase)
 	case e.Cancel:
 		return fault.New(fault.Precondition, "plan %s is being cancelled, so it cannot be superseded", id)

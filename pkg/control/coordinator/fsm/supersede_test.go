@@ -47,7 +47,7 @@ func TestASupersededPlanMakesWayForOneOfTheNewState(t *testing.T) {
 	d, old, w := atWork(t)
 	next := waves(t, `{"a":2}`, "new")
 	d.must(&fsm.Supersede{Plan: old.ID, Why: "osd.3 is out", State: []byte(`{"a":2}`), By: &next})
-	if d.phase(old.ID) != fsm.Abandoned || d.phase(next.ID) != fsm.Proposed {
+	if d.phase(old.ID) != plan.Abandoned || d.phase(next.ID) != plan.Proposed {
 		t.Fatalf("the old plan is %s, the new one %s", d.phase(old.ID), d.phase(next.ID))
 	}
 	if by := d.s.Plans[old.ID].Superseded; by == nil || *by != (fsm.Superseded{By: next.ID, Why: "osd.3 is out"}) {
@@ -65,7 +65,7 @@ func TestAPolicyApprovesThePlanThatSupersedes(t *testing.T) {
 	d.must(&fsm.SetPolicy{Name: "cluster", Policy: &fsm.Policy{Approves: []plan.Kind{"upmap-wave"}}})
 	next := waves(t, `{"a":2}`, "new")
 	d.must(&fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &next})
-	if d.phase(next.ID) != fsm.Approved {
+	if d.phase(next.ID) != plan.Approved {
 		t.Errorf("the new plan is %s", d.phase(next.ID))
 	}
 }
@@ -87,7 +87,7 @@ func TestWhatMustNotBeSuperseded(t *testing.T) {
 	d.refused(fault.Precondition, "paused by minji", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &next})
 	d.must(&fsm.Resume{Plan: old.ID})
 	d.must(&fsm.Cancel{Plan: old.ID})
-	if d.phase(old.ID) != fsm.Running {
+	if d.phase(old.ID) != plan.Running {
 		t.Fatal(d.phase(old.ID))
 	}
 	d.refused(fault.Precondition, "being cancelled", &fsm.Supersede{Plan: old.ID, State: []byte(`{"a":2}`), By: &next})
@@ -106,7 +106,7 @@ func TestPlansThatExcludeAnotherSubjectWaitForIt(t *testing.T) {
 	}
 	d.refused(fault.Denied, "must not exclude", &fsm.Propose{Plan: pool, Node: "n1"})
 	d.must(&fsm.Propose{Plan: pool})
-	if d.phase(pool.ID) != fsm.Proposed {
+	if d.phase(pool.ID) != plan.Proposed {
 		t.Errorf("a policy has made it %s", d.phase(pool.ID))
 	}
 	d.refused(fault.Busy, "for placement", &fsm.Approve{Plan: pool.ID, Token: pool.Token()})

@@ -6,7 +6,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/control/notify"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
@@ -27,7 +27,7 @@ func PoolPlans(ctx context.Context, api client.Reader, namespace string) []notif
 		for _, s := range statuses {
 			if p := s.Plan; p != nil && p.Token != "" {
 				source.Plans = append(source.Plans, notify.Plan{
-					ID: p.Token, Subject: resource + "/" + name, What: p.What, Phase: executor.Proposed,
+					ID: p.Token, Subject: resource + "/" + name, What: p.What, Phase: plan.Proposed,
 					Approval: fmt.Sprintf("review the plan in the resource's status, then run `kubectl -n %s annotate --overwrite %s %s=%s`",
 						shell.Quote(namespace), shell.Join(resource+".holdfast.io", name), v1alpha1.Approve, shell.Quote(p.Token)),
 				})

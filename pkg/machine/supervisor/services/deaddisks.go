@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/durable"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
-	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	osdplan "github.com/holdfast-storage/holdfast/pkg/ceph/osd"
@@ -144,7 +144,7 @@ func (oi *OSDInspector) WithProposals(ctx context.Context, dead []installation.D
 	plans, _ := agentapi.NewClient(oi.Dir).Plans(ctx) // without the agent, the general advice applies
 	for i, d := range dead {
 		for _, p := range plans {
-			if p.Status.Phase == executor.Proposed && p.Plan.Subject == fmt.Sprint(osdplan.Subject, " ", d.OSD) && osdplan.Purges(p.Plan) {
+			if p.Status.Phase == plan.Proposed && p.Plan.Subject == fmt.Sprint(osdplan.Subject, " ", d.OSD) && osdplan.Purges(p.Plan) {
 				dead[i].Plan = p.Plan.ID
 			}
 		}

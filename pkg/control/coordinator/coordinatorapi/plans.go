@@ -1,0 +1,114 @@
+package coordinatorapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+)
+
+// PhaseOf returns a plan's phase. It is "" for the result of a dry run.
+func PhaseOf(m *v1.Plan) plan.Phase { return plan.Phase(m.GetPhase()) }
+
+// StatusOf returns a plan's progress.
+func StatusOf(m *v1.Plan) (s executor.Status, _ error) {
+	if err := json.Unmarshal(m.GetStatus(), &s); err != nil {
+		return s, fmt.Errorf("read the status of plan %s: %w", m.GetId(), err)
+	}
+	return s, nil
+}
+
+// pageSize is the largest page that the coordinators send.
+const pageSize = 1000
+
+// Plans lists the unfinished plans by ID, or all plans. The list omits their steps.
+func (c *Client) Plans(ctx context.Context, all bool) (list []*v1.Plan, _ error) {
+	for token, more := "", true; more; more = token != "" {
+		page, err := Call(ctx, c, func(ctx context.Context, api Member, o ...CallOption) (*v1.ListPlansResponse, error) {
+			return api.ListPlans(ctx, &v1.ListPlansRequest{Over: all, PageSize: pageSize, PageToken: token}, o...)
+		})
+		if err != nil {
+			return nil, err
+		}
+		list, token = append(list, page.GetPlans()...), page.GetNextPageToken()
+	}
+	return list, nil
+}
+
+// Plan returns a plan with its steps, unless it finished long ago.
+func (c *Client) Plan(ctx context.Context, id string) (*v1.Plan, error) {
+	return Call(ctx, c, func(ctx context.Context, api Member, o ...CallOption) (*v1.Plan, error) {
+		return api.GetPlan(ctx, &v1.GetPlanRequest{Id: id}, o...)
+	})
+}
+
+// ChangePlan approves, pauses, resumes, cancels or abandons a plan.
+func (c *Client) ChangePlan(ctx context.Context, r *v1.ChangePlanRequest) (*v1.Plan, error) {
+	return Call(ctx, c, func(ctx context.Context, api Member, o ...CallOption) (*v1.Plan, error) {
+		return api.ChangePlan(ctx, r, o...)
+	})
+}
+
+// watchRetryDelay is the delay before a watcher tries the members again.
+const watchRetryDelay = time.Second
+
+// WatchPlan passes each change of a plan to the function, until that returns true or an error. It follows changes of the leader.
+func (c *Client) WatchPlan(ctx context.Context, id string, isDone func(*v1.Plan) (bool, error)) error {
+	for {
+		for _, address := range c.Addresses(ctx) {
+			if err := c.watchAt(ctx, address, id, isDone); ctx.Err() != nil || !errors.Is(err, fault.Unavailable) {
+				return err
+			}
+		}
+		if !wait.For(ctx, watchRetryDelay) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (c *Client) watchAt(ctx context.Context, address, id string, isDone func(*v1.Plan) (bool, error)) error {
+	api, err := c.At(address)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := api.WatchPlans(ctx, &v1.WatchPlansRequest{Id: id})
+	if err != nil {
+		return fault.FromStatus(err)
+	}
+	for {
+		m, err := stream.Recv()
+		if err != nil {
+			return fault.FromStatus(err)
+		}
+		if done, err := isDone(m); done || err != nil {
+			return err
+		}
+	}
+}
+
+// Policies returns all policies, by name.
+func (c *Client) Policies(ctx context.Context) (map[string]*v1.Policy, error) {
+	all := map[string]*v1.Policy{}
+	for token, more := "", true; more; more = token != "" {
+		page, err := Call(ctx, c, func(ctx context.Context, api Member, o ...CallOption) (*v1.ListPoliciesResponse, error) {
+			return api.ListPolicies(ctx, &v1.ListPoliciesRequest{PageToken: token}, o...)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range page.GetPolicies() {
+			all[p.GetName()] = p
+		}
+		token = page.GetNextPageToken()
+	}
+	return all, nil
+}
