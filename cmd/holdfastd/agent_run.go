@@ -175,6 +175,12 @@ func (p *agentProcess) assemble(ctx context.Context, limits runner.Limits) (err 
 // serve runs all parts until one of them fails.
 func (p *agentProcess) serve(ctx context.Context) error {
 	a := p.agent
+	var client *coordinatorapi.Client
+	if p.certificate != nil {
+		client = coordinatorapi.New(p.certificate, p.coordinators)
+		defer client.Close()
+		p.osds.Policies = client.PoliciesForExpansion
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Serve(ctx, p.socket) })
 	if p.ceph != "" {
@@ -188,9 +194,7 @@ func (p *agentProcess) serve(ctx context.Context) error {
 		group.Go(func() error { return a.ServeMetrics(ctx, p.metrics, p.health.Sight) })
 	}
 	group.Go(func() error { return watchDisks(ctx, p.watcher, p.log) })
-	if p.certificate != nil {
-		client := coordinatorapi.New(p.certificate, p.coordinators)
-		defer client.Close()
+	if client != nil {
 		up := uplink.New(uplink.Config{
 			Node: p.node, Client: client, Agent: a, Records: journalReader(p.records), Withdraw: func(id plan.ID) error {
 				return journal.Withdraw(p.records.Dir, id)

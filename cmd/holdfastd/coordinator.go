@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/raftnode"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 )
@@ -197,7 +198,7 @@ func (f *coordinatorFlags) serve(ctx context.Context, store *pki.Store, log *slo
 			(&coordinator.Adviser{Log: node, Pools: all.Suggest, Balance: later.Suggest, Logger: log}).Run(ctx)
 			return nil
 		})
-		work.Go(func() error { return f.work(ctx, node, dialer, later, log) })
+		work.Go(func() error { return f.work(ctx, node, dialer, expansion.Planner{Pools: all, Balance: later}, log) })
 		work.Go(func() error {
 			later.Guard(ctx, func() bool { _, leads := node.Leads(); return leads })
 			return nil
@@ -249,7 +250,7 @@ const dnsRetryInterval = 2 * time.Second
 // work runs the Ceph management tasks of the leading coordinator. It first waits for the Ceph cluster, which may start later than the
 // coordinators after a power cut.
 func (f *coordinatorFlags) work(
-	ctx context.Context, node *raftnode.Node, dialer ceph.Dialer, planner *rebalance.Planner, log *slog.Logger,
+	ctx context.Context, node *raftnode.Node, dialer ceph.Dialer, planners expansion.Planner, log *slog.Logger,
 ) error {
 	var cluster ceph.Cluster
 	err := wait.Until(ctx, cephRetryInterval, func() (bool, error) {
@@ -262,7 +263,7 @@ func (f *coordinatorFlags) work(
 	if err != nil {
 		return nil // cancelled
 	}
-	planner.Connected(cluster)
+	planners.Balance.Connected(cluster)
 	bounds := func() (t rebalance.Throttle) {
 		node.View(func(s *fsm.State) {
 			t = rebalance.Throttle{
@@ -273,8 +274,9 @@ func (f *coordinatorFlags) work(
 	}
 	steps := rebalance.Steps(cluster, bounds)
 	maps.Copy(steps, pools.Steps(cluster))
+	steps[expansion.Kind] = (&coordinator.Expansions{Log: node, Next: planners.Next}).NewStep
 	worker := coordinator.Worker{
-		Log: node, Registry: steps, Logger: log, Replanner: planner,
+		Log: node, Registry: steps, Logger: log, Replanner: planners.Balance,
 		Trouble: func(ctx context.Context) (string, error) { return rebalance.Trouble(ctx, cluster, bounds().Degraded) },
 	}
 	return worker.Run(ctx)

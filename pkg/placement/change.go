@@ -51,6 +51,8 @@ type Change struct {
 
 	// CapacityBefore and CapacityAfter are the stored data plus the free space, without copies. They are 0 if they are unknown.
 	CapacityBefore, CapacityAfter storage.Bytes `json:"-"`
+	// FullestHost limits CapacityAfter. It is "" if there is only one host.
+	FullestHost string `json:"-"`
 
 	Upmaps []Upmap `json:"-"`
 	Known  bool    `json:"-"`
@@ -113,7 +115,7 @@ func PlanChange(before, after Cluster, prefer Prefer) (*Change, error) {
 	}
 	c.MovesLowerBound, c.BytesLowerBound = max(c.MovesLowerBound, forced.shards), max(c.BytesLowerBound, forced.load)
 	c.target = w.cur
-	c.CapacityBefore, c.CapacityAfter = capacities(was, w)
+	c.CapacityBefore, c.CapacityAfter, c.FullestHost = capacities(was, w)
 	for i := range w.pgs {
 		c.ShardsTotal += int64(w.pgs[i].n)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 	"github.com/holdfast-storage/holdfast/pkg/web/model"
@@ -54,22 +55,13 @@ func (v plansView) planView(p agentapi.PlanReport) planView {
 	return shown
 }
 
-// progress measures the whole plan by bytes, so that the progress does not drop when a new step starts. For a plan that copies nothing, it
-// counts steps instead.
+// progress measures a plan by bytes. For a plan that copies nothing, it counts steps instead.
 func progress(p agentapi.PlanReport) (done, total storage.Bytes, inPercent int) {
 	if p.Body == nil {
 		return 0, 0, 0
 	}
 	at := p.Status
-	for i, step := range p.Body.Steps {
-		total += step.Sync
-		switch {
-		case i < at.Step:
-			done += step.Sync
-		case i == at.Step && at.Progress.Total > 0:
-			done += storage.Bytes(float64(step.Sync) * min(1, float64(at.Progress.Done)/float64(at.Progress.Total)))
-		}
-	}
+	done, total = at.Bytes(*p.Body)
 	inPercent = percent(done, total)
 	if total == 0 {
 		inPercent = 100 * at.Step / max(1, len(p.Body.Steps))
@@ -192,7 +184,7 @@ func (p planView) CapacityBars() []bar {
 	if p.Over || p.Body.Before == 0 {
 		return nil
 	}
-	if p.Node == "" || osd.IncludesBalancing(*p.Body) {
+	if p.Node == "" || expansion.Includes(*p.Body) || osd.IncludesBalancing(*p.Body) {
 		stored, key = min(p.view.Space().Stored, p.Body.Before, p.Body.After), "plan.free."
 	}
 	one := func(when string, size storage.Bytes) bar {

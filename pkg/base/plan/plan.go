@@ -99,7 +99,7 @@ type Plan struct {
 // Seal computes the plan's totals and its ID. The argument is the number of disk failures that the subject survives before the plan, or -1
 // if the steps do not affect redundancy.
 func (p Plan) Seal(redundancy int) (Plan, error) {
-	p.Version, p.Redundancy = Version, redundancy
+	p.Version, p.Redundancy, p.Sync, p.Passes, p.Forecast = Version, redundancy, 0, 0, 0
 	p.Steps = slices.Clone(p.Steps)
 	for _, s := range p.Steps {
 		p.Sync, p.Passes, p.Forecast = p.Sync+s.Sync, p.Passes+s.Passes, p.Forecast+s.Forecast

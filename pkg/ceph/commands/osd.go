@@ -234,6 +234,11 @@ func OSDSetWeight(ctx context.Context, c Conn, id int, weight float64) error {
 	return mon(ctx, c, "osd crush reweight", args{"name": "osd." + strconv.Itoa(id), "weight": json.Number(number)})
 }
 
+// OSDAddWeightless puts an OSD into an existing CRUSH host, with the weight 0. An OSD that is in the map keeps its weight.
+func OSDAddWeightless(ctx context.Context, c Conn, id int, host string) error {
+	return mon(ctx, c, "osd crush create-or-move", args{"id": id, "weight": json.Number("0.0"), "args": []string{"host=" + host}})
+}
+
 // OSDSetClass replaces an OSD's device class. Ceph refuses to set a class while the OSD has another one.
 func OSDSetClass(ctx context.Context, c Conn, id int, class string) error {
 	ids := []string{"osd." + strconv.Itoa(id)}

@@ -148,7 +148,7 @@ func (n activator) prepareStore(ctx context.Context, uuid string, id storage.Dis
 func (n activator) resetStaleStore(id int, uuid string) error {
 	dir := n.store(id)
 	owner, err := os.ReadFile(filepath.Join(dir, "fsid"))
-	if err != nil || strings.TrimSpace(string(owner)) == uuid || n.isInFile(id) {
+	if err != nil || strings.TrimSpace(string(owner)) == uuid || n.IsInFile(id) {
 		return nil //nolint:nilerr // a directory without that file is not primed
 	}
 	return errors.Join(os.RemoveAll(filepath.Join(dir, config.DBLink)), os.RemoveAll(filepath.Join(dir, "type")))

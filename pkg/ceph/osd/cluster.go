@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
-	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
@@ -34,9 +34,8 @@ func (n *Env) entries(ctx context.Context) ([]entry, error) {
 	return m.OSDs, err
 }
 
-// checkRemovable rejects a removal that could never finish, because too few OSDs would remain to hold all copies. The error message
-// suggests creating a new OSD on the given disk.
-func checkRemovable(m commands.OSDMap, id int, another string) error {
+// checkRemovable rejects a removal that could never finish, because too few OSDs would remain to hold all copies.
+func checkRemovable(m commands.OSDMap, id int) error {
 	left, idle := 0, ""
 	for _, e := range m.OSDs {
 		switch {
@@ -52,8 +51,8 @@ func checkRemovable(m commands.OSDMap, id int, another string) error {
 	for _, p := range m.Pools {
 		if p.Size > left {
 			return fault.New(fault.Precondition, "%s cannot be removed yet: pool %s needs %d OSDs, but only %d others are up and in%s. "+
-				"First create an OSD on another disk with `holdfast osd prepare %s`, then run `holdfast osd remove %d`",
-				name(id), p.Name, p.Size, left, idle, shell.Quote(another), id)
+				"First create an OSD on another disk with `holdfast osd prepare DISK`, then run `holdfast osd remove %d`",
+				name(id), p.Name, p.Size, left, idle, id)
 		}
 	}
 	return nil
@@ -108,19 +107,25 @@ func (n *Env) awaitUp(ctx context.Context, id int) error {
 // condition checks the state of the cluster once.
 type condition func(context.Context) (bool, error)
 
+func (n *Env) report(p executor.Progress) {
+	if n.Report != nil {
+		n.Report(p)
+	}
+}
+
 func (n *Env) await(ctx context.Context, what string, done condition) error {
 	bounded, cancel := context.WithTimeout(ctx, n.timeout())
 	defer cancel()
 	started, isReported := time.Now(), false
 	err := wait.Until(bounded, pollInterval, func() (bool, error) {
-		if n.Delayed != nil && !isReported && time.Since(started) > 2*n.settleTime() {
+		if !isReported && time.Since(started) > 2*n.settleTime() {
 			isReported = true
-			n.Delayed("waiting for " + what)
+			n.report(executor.Progress{Held: "waiting for " + what})
 		}
 		return done(bounded)
 	})
 	if isReported {
-		n.Delayed("")
+		n.report(executor.Progress{})
 	}
 	if err != nil && ctx.Err() == nil && bounded.Err() != nil {
 		return fault.New(fault.Unavailable, "waited %s for %s", n.timeout(), what)
@@ -169,26 +174,6 @@ func (n *Env) awaitSafe(ctx context.Context, id int) error {
 		n.continuously(n.safeToDestroy(id)))
 }
 
-// awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.
-func (n *Env) awaitDrained(ctx context.Context, id int) error {
-	safe, moved := n.continuously(falseDuringOutage(n.safeToDestroy(id))), time.Now()
-	return wait.Until(ctx, pollInterval, func() (bool, error) {
-		done, err := safe(ctx)
-		if done || err != nil {
-			return done, err
-		}
-		moving, err := n.recovering(ctx)
-		if moving {
-			moved = time.Now()
-		}
-		if err == nil && time.Since(moved) > n.timeout() {
-			err = fault.New(fault.Precondition, "%s still has data that cannot be moved to another OSD, and nothing was copied for %s. Check "+
-				"`holdfast status`, create another OSD (`holdfast osd prepare DISK`), then resume this plan", name(id), n.timeout())
-		}
-		return false, err
-	})
-}
-
 // falseDuringOutage returns a condition that is false, instead of failing, while Ceph cannot check the given condition.
 func falseDuringOutage(check condition) condition {
 	return func(ctx context.Context) (bool, error) {
@@ -220,15 +205,6 @@ func (n *Env) continuously(isSafe condition) condition {
 func (n *Env) allPGsClean(ctx context.Context) (bool, error) {
 	pgs, known, err := commands.CurrentPGs(ctx, n.Cluster)
 	return known && pgs.Count(pgstate.State.Clean) == pgs.PGs, err
-}
-
-// recovering reports whether data is being copied. It returns false while no monitor responds.
-func (n *Env) recovering(ctx context.Context) (bool, error) {
-	status, err := commands.GetStatus(ctx, n.Cluster)
-	if isTemporary(err) {
-		return false, nil
-	}
-	return status.PGMap.RecoveringObjects+status.PGMap.RecoveringBytes > 0, err
 }
 
 // isTemporary reports whether an error is temporary, such as the manager's EAGAIN while it has no statistics.

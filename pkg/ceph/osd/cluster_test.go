@@ -33,10 +33,10 @@ func TestOSDGoesOnlyWhereOthersCanHoldItsData(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
 		t.Fatal(err)
 	}
-	if err := checkRemovable(m, 3, "DISK"); err != nil {
+	if err := checkRemovable(m, 3); err != nil {
 		t.Error(err)
 	}
-	if err := checkRemovable(m, 0, "DISK"); !errors.Is(err, fault.Precondition) ||
+	if err := checkRemovable(m, 0); !errors.Is(err, fault.Precondition) ||
 		!strings.Contains(err.Error(), "pool rbd needs 3 OSDs, but only 2 others are up and in, osd.3 is down") ||
 		!strings.Contains(err.Error(), "osd prepare DISK") {
 		t.Error(err)

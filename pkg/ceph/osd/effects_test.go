@@ -1,7 +1,6 @@
 package osd
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -17,20 +16,12 @@ func TestDescribeCancelledSaysWhatIsInEffect(t *testing.T) {
 	}
 }
 
-func TestNewDiskSizeIsNotTheClustersCapacity(t *testing.T) {
-	p := plan.Plan{
-		After: 9000, Disks: []plan.Disk{{ID: "db", Size: 10}, {ID: "data", Size: 1000}},
-		Steps: []plan.Step{{Args: encode(t, Args{Prepare: &Request{Disk: "data"}})}},
+func TestBothOSDsOfAReplacementRunDuringTheDrain(t *testing.T) {
+	on := func(kind plan.Kind, id plan.DiskID) plan.Step { return plan.Step{Kind: kind, Disks: []plan.DiskID{id}} }
+	p := plan.Plan{Steps: []plan.Step{on(kindMkfs, "new"), on("osd-out", "old"), on(kindDrain, "old"), on("osd-stop", "old")}}
+	for step, want := range [][2]bool{{true, false}, {true, true}, {true, true}, {false, false}, {false, false}} {
+		if got := [2]bool{LeavesRunning(p, step, "old"), LeavesRunning(p, step, "new")}; got != want {
+			t.Errorf("step %d: the old and the new OSD may start: %v", step, got)
+		}
 	}
-	if got := NewDiskSize(p); got != 1000 {
-		t.Errorf("got %d", got)
-	}
-}
-
-func encode(t *testing.T, a Args) json.RawMessage {
-	data, err := json.Marshal(a)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
 }

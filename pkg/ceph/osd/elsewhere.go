@@ -71,7 +71,7 @@ func (d *draft) noteHostChange(ctx context.Context, id int) error {
 	if err != nil {
 		return err
 	}
-	own, err := d.node.crushHost()
+	own, err := d.node.CrushHost()
 	i := slices.IndexFunc(tree.Nodes, func(b crushItem) bool { return slices.Contains(b.Children, id) })
 	if err != nil || i < 0 || tree.Nodes[i].Name == own {
 		return err
@@ -108,8 +108,8 @@ func expectedData(tree commands.Tree, stats []commands.OSDStat, id int) storage.
 
 var crushHostLine = regexp.MustCompile(`(?m)^\s*crush[ _]location\s*=.*\bhost=(\S+)`)
 
-// crushHost returns the host to which an OSD moves itself when it starts on this node.
-func (n *Env) crushHost() (string, error) {
+// CrushHost returns the host to which an OSD moves itself when it starts on this node.
+func (n *Env) CrushHost() (string, error) {
 	conf, _ := os.ReadFile(n.Paths.Conf()) // without the option, Ceph uses the short host name
 	if m := crushHostLine.FindSubmatch(conf); m != nil {
 		return string(m[1]), nil

@@ -51,7 +51,7 @@ func (n *Env) recordHost(ctx context.Context, id int) error {
 	if n.Host == "" {
 		return nil
 	}
-	bucket, err := n.crushHost()
+	bucket, err := n.CrushHost()
 	if err == nil && bucket != n.Host {
 		err = commands.ConfigKeySet(ctx, n.Cluster, BucketsPrefix+n.Host, bucket)
 	}

@@ -35,7 +35,7 @@ func (n removal) isLost(ctx context.Context, r Removal) (bool, error) {
 		label := disk.OSDLabel(d)
 		return label != nil && label.SeparateDB && r.DB == "", err
 	}
-	if !r.Keep || e.In == 0 || n.isInFile(r.ID) {
+	if !r.Keep || e.In == 0 || n.IsInFile(r.ID) {
 		return false, nil
 	}
 	return n.RanHere(ctx, r.ID)
@@ -47,8 +47,8 @@ func (n removal) hasDiverged(id int) bool {
 	return hold.State == osdhold.Diverged
 }
 
-// isInFile reports whether an OSD's data is in a file of its directory.
-func (n *Env) isInFile(id int) bool {
+// IsInFile reports whether an OSD's data is in a file of its directory.
+func (n *Env) IsInFile(id int) bool {
 	file, err := os.Lstat(n.Paths.Block(id))
 	return err == nil && file.Mode().IsRegular()
 }

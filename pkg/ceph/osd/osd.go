@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/command"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
@@ -69,8 +70,8 @@ type Env struct {
 	// Settle is how long an OSD must be continuously safe to destroy. The default is 15 s, which spans three of Ceph's reports at the
 	// default mgr_stats_period.
 	Settle time.Duration
-	// Delayed, if it is set, is told why a step takes longer than usual, and "" when that is over.
-	Delayed func(reason string)
+	// Report, if it is set, receives the progress of steps that wait.
+	Report func(executor.Progress)
 }
 
 // Request describes a new OSD on a disk. Repeating the same request resumes the work, so the request must be stored before the first run.
@@ -84,6 +85,10 @@ type Request struct {
 	DB      *DB            `json:"db,omitempty"`      // nil keeps the DB on the OSD's disk
 	// Weight is the CRUSH weight of a replacement, in TiB. 0 keeps the weight of the destroyed OSD.
 	Weight float64 `json:"weight,omitempty"`
+	// OwnWeight is the CRUSH weight of an OSD with a new ID that must take data at once, in TiB.
+	OwnWeight float64 `json:"own_weight,omitempty"`
+	// WeightlessIn names the CRUSH host of an OSD that takes no data until an expansion gives it a weight.
+	WeightlessIn string `json:"weightless_in,omitempty"`
 }
 
 var uuidPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)

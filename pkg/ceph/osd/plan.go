@@ -14,8 +14,10 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // Subject is the first word of the subject of a plan for OSDs.
@@ -89,8 +91,6 @@ func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
 		if err := p.planWeight(ctx, &r, 0, d.Size); err != nil {
 			return plan.Plan{}, err
 		}
-	} else {
-		p.includeBalancing(ctx, r, d.Size)
 	}
 	p.add(Args{Prepare: &r}, d.ID)
 	return p.seal(ctx)
@@ -153,7 +153,7 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 		return plan.Plan{}, err
 	}
 	if r.Lost, err = n.removal().isLost(ctx, r); err == nil && !r.Lost {
-		err = n.checkRoomElsewhere(ctx, id, successor)
+		err = n.checkRoomElsewhere(ctx, id)
 	}
 	if err != nil {
 		return plan.Plan{}, err
@@ -182,10 +182,25 @@ func (n *Node) RemovePlan(ctx context.Context, id int, token string, successor *
 	return p.seal(ctx)
 }
 
+// ReplacePlan is RemovePlan with a successor. If the data has no other place to go, it creates the new OSD first.
+func (n *Node) ReplacePlan(ctx context.Context, id int, token string, successor Request, reason string) (plan.Plan, error) {
+	p, err := n.RemovePlan(ctx, id, token, &successor, reason)
+	if !errors.As(err, new(noRoomError)) {
+		return p, err
+	}
+	m, unread := commands.OSDDump(ctx, n.Cluster)
+	old, unknown := n.crush(ctx, id)
+	m.OSDs = append(m.OSDs, entry{ID: -1, Up: 1, In: 1})
+	if unread != nil || unknown != nil || checkRemovable(m, id) != nil || cmp.Or(successor.Class, old.Class) != old.Class {
+		return p, errors.Join(err, unread, unknown) // the new OSD may not be enough
+	}
+	return n.addFirstPlan(ctx, id, token, successor, reason)
+}
+
 // NewDiskPlan plans to give an OSD's data a new disk, whatever the state of the old one. A lost OSD keeps its ID. Otherwise the plan adds
 // an OSD first, because the old one may be the last of its host or class, and removes the old one after the recovery.
 func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan.Plan, error) {
-	r, want, err := n.PlanRemoval(ctx, id, true)
+	r, _, err := n.PlanRemoval(ctx, id, true)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -193,8 +208,17 @@ func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	if lost || r.DB != "" && n.checkRoomElsewhere(ctx, id, &successor) == nil { // only then can the successor reuse the DB's space
+	if lost || r.DB != "" && n.checkRoomElsewhere(ctx, id) == nil { // only then can the successor reuse the DB's space
 		return n.RemovePlan(ctx, id, "", &successor, "")
+	}
+	return n.addFirstPlan(ctx, id, "", successor, "")
+}
+
+// addFirstPlan creates an OSD, and then removes the old one.
+func (n *Node) addFirstPlan(ctx context.Context, id int, token string, successor Request, reason string) (plan.Plan, error) {
+	r, want, err := n.PlanRemoval(ctx, id, false)
+	if err != nil {
+		return plan.Plan{}, err
 	}
 	old, err := n.crush(ctx, id)
 	if err != nil {
@@ -212,29 +236,54 @@ func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan
 		Subject: fmt.Sprintf("%s %d", Subject, id), What: fmt.Sprintf("replace %s by a new OSD on %s", name(id), found.ID), After: found.Size,
 	}}
 	p.use(found, plan.Take)
+	if err := p.planDB(ctx, &successor, found, nil); err != nil {
+		return plan.Plan{}, err
+	}
+	if n.Host == "" { // on Kubernetes, the operator gives new OSDs their weights
+		successor.OwnWeight = weightOf(found.Size)
+	}
 	p.add(Args{Prepare: &successor}, found.ID)
-	r.Keep = false
-	if err := p.recordOldDisk(ctx, &r, "", want); err != nil {
+	if err := p.recordOldDisk(ctx, &r, token, want); err != nil {
 		return plan.Plan{}, err
 	}
 	p.add(Args{Remove: &r}, slices.DeleteFunc([]storage.DiskID{r.Disk}, func(d storage.DiskID) bool { return d == "" })...)
-	p.Notes = append(p.Notes, name(id)+" is removed only when all data has its copies on the other OSDs")
-	if r.DB != "" {
+	p.Notes = append(p.Notes, "the new OSD gets a new number; "+name(id)+" is removed only when all data has its copies on the other OSDs")
+	if err := p.forecast(ctx, id); err != nil {
+		return plan.Plan{}, err
+	}
+	if r.DB != "" && successor.DB == nil {
 		p.Notes = append(p.Notes, fmt.Sprintf("the new OSD has no separate DB; the old one on %s is erased afterwards", r.DB))
+	}
+	if reason != "" {
+		p.What += ": " + reason
 	}
 	return p.seal(ctx)
 }
 
-// checkRoomElsewhere returns an error if too few OSDs would remain for an OSD's data.
-func (n *Node) checkRoomElsewhere(ctx context.Context, id int, successor *Request) error {
+// noRoomError is the refusal of a drain that could never end.
+type noRoomError struct{ error }
+
+func (e noRoomError) Unwrap() error { return e.error }
+
+// checkRoomElsewhere returns a noRoomError if too few OSDs or failure domains would remain for an OSD's data.
+func (n *Node) checkRoomElsewhere(ctx context.Context, id int) error {
 	m, err := commands.OSDDump(ctx, n.Cluster)
 	if err != nil {
 		return err
 	}
-	if successor != nil {
-		return checkRemovable(m, id, string(successor.Disk))
+	if err := checkRemovable(m, id); err != nil {
+		return noRoomError{err}
 	}
-	return checkRemovable(m, id, "DISK")
+	now, err := survey.ReadMaps(ctx, n.Cluster)
+	if err != nil {
+		return err
+	}
+	short, err := now.ShortWithout(crush.ItemID(id))
+	if len(short) > 0 {
+		return noRoomError{fault.New(fault.Precondition, "%s cannot be removed, because its data has no other place (without it, %s). "+
+			"To move it to another disk, run `holdfast osd replace %d DISK`", name(id), short[0], id)}
+	}
+	return err
 }
 
 // addSuccessor appends the steps that create a removed OSD's replacement. By default, its DB is where the old DB was.
@@ -285,7 +334,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 	took := int64((data + placement.CopyRate - 1) / placement.CopyRate)
 	for i := range d.Steps {
 		if d.Steps[i].Kind == kindDrain {
-			d.Steps[i].Sync, d.Steps[i].Forecast = data, took
+			d.Steps[i].Sync, d.Steps[i].Forecast = data, took+int64(2*d.node.settleTime().Seconds()) // the drain and the purge wait
 		}
 	}
 	d.Notes = append(d.Notes, fmt.Sprintf("data moves off it first: %s, about %s", data, plan.Duration(took)))
@@ -296,7 +345,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 func (d *draft) recordOldDisk(ctx context.Context, r *Removal, token, want string) error {
 	if r.Disk == "" {
 		note := "the old disk is missing or does not respond, so the plan does not touch it"
-		if d.node.isInFile(r.ID) {
+		if d.node.IsInFile(r.ID) {
 			note = "the file that it was in is removed in the end"
 		}
 		d.Notes = append(d.Notes, note)

@@ -30,9 +30,15 @@ func (n *Node) Prepare(r Request) ([]Step, error) {
 	if r.Weight > 0 {
 		steps = append(steps, n.replacementWeightStep(r))
 	}
+	if r.WeightlessIn != "" {
+		steps = append(steps, n.placeStep(r))
+	}
 	steps = append(steps, n.activator().activation(r.UUID, r.Disk), n.creation().markInStep(r.UUID))
 	if r.Class != "" {
 		steps = append(steps, n.creation().setClassStep(r))
+	}
+	if r.OwnWeight > 0 {
+		steps = append(steps, n.ownWeightStep(r))
 	}
 	if r.Replace != nil {
 		steps = append(steps, n.creation().refillStep(*r.Replace))

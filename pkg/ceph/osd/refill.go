@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/plural"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
@@ -33,6 +34,7 @@ func (n creation) awaitCopies(ctx context.Context, id int) error {
 		if pgs, isKnown, err = commands.CurrentPGs(ctx, n.Cluster); err != nil && !isTemporary(err) {
 			return false, err
 		}
+		n.report(executor.Progress{OnlyWaits: true})
 		isComplete, _ := complete(ctx) // neither condition fails
 		isIdle, _ := idle(ctx)
 		if pgs.RecoveringObjects+pgs.RecoveringBytes > 0 {

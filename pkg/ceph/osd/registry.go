@@ -38,12 +38,12 @@ func (n *Node) steps(a Args) ([]Step, error) {
 // Connect creates a Node for one step. It connects late, because the cluster may have been unreachable at boot.
 type Connect func(ctx context.Context) (*Node, error)
 
-// reportingTo lets the step's Node report its delays as progress.
+// reportingTo lets the step's Node report its progress.
 func (connect Connect) reportingTo(report func(executor.Progress)) Connect {
 	return func(ctx context.Context) (*Node, error) {
 		n, err := connect(ctx)
 		if err == nil {
-			n.Delayed = func(reason string) { report(executor.Progress{Held: reason}) }
+			n.Report = report
 		}
 		return n, err
 	}
@@ -55,7 +55,7 @@ func Registry(connect Connect) executor.Registry {
 	for _, kind := range []plan.Kind{
 		"osd-claim", "osd-register", "osd-encrypt", kindMkfs, "osd-activate", "osd-in", "osd-class", "osd-expand", kindWeight, "osd-out",
 		kindDrain, "osd-stop", kindPurge,
-		"osd-forget", "osd-wipe", kindDB, kindReleaseDB, kindRefill,
+		"osd-forget", "osd-wipe", kindDB, kindReleaseDB, kindRefill, kindPlace,
 	} {
 		registry[kind] = func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			var a Args
@@ -129,6 +129,7 @@ const (
 	kindPurge = "osd-purge"
 
 	kindWeight    = "osd-weight"
+	kindPlace     = "osd-place"
 	kindRefill    = "osd-refill"
 	kindDB        = "osd-db"
 	kindReleaseDB = "osd-release-db"
@@ -173,4 +174,13 @@ func Removes(p plan.Plan) (id int, only bool) {
 		return 0, false
 	}
 	return a.Remove.ID, true
+}
+
+// LeavesRunning reports whether the OSD on a disk must run at a step of a plan: until it is drained, and while data is copied.
+func LeavesRunning(p plan.Plan, step int, id plan.DiskID) bool {
+	if step >= len(p.Steps) {
+		return false
+	}
+	drains := func(s plan.Step) bool { return s.Kind == kindDrain && slices.Contains(s.Disks, id) }
+	return slices.Contains([]plan.Kind{"osd-out", kindDrain, kindRefill}, p.Steps[step].Kind) || slices.ContainsFunc(p.Steps[step:], drains)
 }

@@ -58,7 +58,7 @@ func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 	}
 	for state, want := range map[string]bool{"": false, "moving": true} {
 		recorded.Each(t, state, func(t *testing.T, c recorded.Cluster) {
-			if recovers, err := (&Node{Cluster: c}).recovering(t.Context()); err != nil || recovers != want {
+			if recovers, _, err := (&Node{Cluster: c}).recovering(t.Context()); err != nil || recovers != want {
 				t.Errorf("data is copied: %v, %v", recovers, err)
 			}
 		})

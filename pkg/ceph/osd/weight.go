@@ -9,6 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
+	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
 // A destroyed OSD keeps its entry in the CRUSH map, and the OSD that takes its ID inherits the weight (CrushWrapper::create_or_move_item).
@@ -64,6 +66,56 @@ func (n *Env) replacementWeightStep(r Request) Step {
 		Kind: kindWeight, What: fmt.Sprintf("set the CRUSH weight of %s to %.5f", name(*r.Replace), r.Weight),
 		check: func(ctx context.Context) (State, error) { return n.hasWeight(ctx, *r.Replace, r.Weight) },
 		do:    func(ctx context.Context) error { return commands.OSDSetWeight(ctx, n.Cluster, *r.Replace, r.Weight) },
+	}
+}
+
+// ownWeightStep follows the start of the OSD, which may enter the CRUSH map without a weight.
+func (n *Env) ownWeightStep(r Request) Step {
+	return Step{
+		Kind: kindWeight, What: "give the OSD its CRUSH weight",
+		check: func(ctx context.Context) (State, error) {
+			e, err := n.byUUID(ctx, r.UUID)
+			if err != nil {
+				return Todo, err
+			}
+			c, err := n.crush(ctx, e.ID)
+			if err != nil || c.Weight == 0 {
+				return Todo, err
+			}
+			return Done, nil
+		},
+		do: func(ctx context.Context) error {
+			e, err := n.byUUID(ctx, r.UUID)
+			if err != nil {
+				return err
+			}
+			return commands.OSDSetWeight(ctx, n.Cluster, e.ID, r.OwnWeight)
+		},
+	}
+}
+
+// placeStep must precede the start of the OSD, which then keeps the weight that it finds (CrushWrapper::create_or_move_item).
+func (n *Env) placeStep(r Request) Step {
+	return Step{
+		Kind: kindPlace, What: "add the OSD to the CRUSH map, without data yet",
+		check: func(ctx context.Context) (State, error) {
+			e, err := n.byUUID(ctx, r.UUID)
+			if err != nil {
+				return Todo, err
+			}
+			now, err := survey.ReadMaps(ctx, n.Cluster)
+			if err != nil || now.Crush.Holder(crush.ItemID(e.ID)) == nil {
+				return Todo, err
+			}
+			return Done, nil
+		},
+		do: func(ctx context.Context) error {
+			e, err := n.byUUID(ctx, r.UUID)
+			if err != nil {
+				return err
+			}
+			return commands.OSDAddWeightless(ctx, n.Cluster, e.ID, r.WeightlessIn)
+		},
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/cli/plancmd"
@@ -161,7 +160,8 @@ var osdVerbs = []osdVerb{
 		long: "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. It may also be a partition " +
 			"(/dev/disk/by-partlabel/NAME, /dev/disk/by-partuuid/UUID) or a logical volume (/dev/VG/LV). If the disk is not free, " +
 			"the command refuses it and shows all reasons.\n\n" +
-			"With a second or third disk, the pools also get a second or third copy of their data, if that fits. The command waits for it.",
+			"With a second or third disk, the pools also get a second or third copy of their data, if that fits. " +
+			"Then the data is balanced. The command waits for both; the coordinators continue if it is interrupted.",
 		example: "holdfast osd prepare WD-1234 --dry-run\nholdfast osd prepare WD-1234\nholdfast osd prepare WD-1234 --db S4EWNX0R --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
 	{use: "adopt DISK", short: "Start the OSD on a disk that was moved from another machine", args: 1,
@@ -171,8 +171,10 @@ var osdVerbs = []osdVerb{
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
 	{use: "grow ID", short: "Expand an OSD to use all the space on a disk that has grown", args: 1, example: "holdfast osd grow 3 --yes",
 		fill: func(r *agentapi.OSDRequest, args []string) error { return withID(r, args[0]) }},
-	{use: "replace ID DISK", short: "Move an OSD to another disk; the OSD keeps its number", args: 2, class: true, wipe: true,
-		long: "The data is moved to other OSDs first, so redundancy is never reduced. If the other OSDs do not have enough free space, " +
+	{use: "replace ID DISK", short: "Move an OSD to another disk", args: 2, class: true, wipe: true,
+		long: "The data is moved to other OSDs first, so redundancy is never reduced, and the OSD keeps its number. If the " +
+			"data has no other place, as with a machine's only disk, the new OSD is created first, with a new number. " +
+			"If the other OSDs do not have enough free space, " +
 			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a new number. " +
 			"If the old disk is dead and Ceph has not marked its OSD out yet, the data is copied only once, directly to the new disk.",
 		example: "holdfast osd replace 3 WD-5678 --yes",
@@ -226,7 +228,9 @@ func osdChange(v osdVerb) *cobra.Command {
 			"size of the BlueStore DB partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
 	}
 	if strings.HasPrefix(v.use, "prepare") {
-		cmd.Flags().Bool("keep-copies", false, "do not give the pools the further copy that the disk allows; the disk then adds space")
+		r.Expand = true
+		cmd.Flags().BoolVar(&r.KeepCopies, "keep-copies", false,
+			"do not give the pools the further copy that the disk allows; the disk then adds space")
 	}
 	if v.wipe {
 		cmd.Flags().StringVar(&token, "token", "",
@@ -248,7 +252,6 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 	if err := console.Emit(cmd, created.Plan, nil, text); err != nil {
 		return err
 	}
-	raises := r.Do == "prepare" && previewNewDisk(cmd, osd.NewDiskSize(created.Plan))
 	if r.DryRun {
 		if !console.AgreesToPreview(cmd) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "\nnothing was done; next:", console.RepeatWithYes(cmd))
@@ -263,10 +266,7 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 			return err
 		}
 	}
-	if err := runOSDPlan(cmd.Context(), cmd, client, created); err != nil || !raises {
-		return err
-	}
-	return raiseForNewDisk(cmd)
+	return runOSDPlan(cmd.Context(), cmd, client, created)
 }
 
 // runOSDPlan approves a plan that was shown and follows it.

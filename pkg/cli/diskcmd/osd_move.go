@@ -14,11 +14,23 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
+	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/cli/plancmd"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
+	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/pkg/machine/supervisorapi"
 )
+
+// readStatus returns the status of the supervisor in --data-dir.
+func readStatus(cmd *cobra.Command) (*statusapi.Status, error) {
+	dir, err := connect.DataDir(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return supervisorapi.NewClient(dir).Status(cmd.Context())
+}
 
 // osdsInFiles returns this machine's OSDs that are in files, which its agent does not list.
 func osdsInFiles(cmd *cobra.Command) (list []agentapi.OSD, err error) {

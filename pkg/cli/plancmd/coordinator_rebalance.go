@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // RebalanceFlags are the flags of the commands that plan OSD changes.
@@ -72,6 +73,14 @@ func (f *RebalanceFlags) Run(cmd *cobra.Command) error {
 	r, err := f.request(cmd.ErrOrStderr())
 	if err != nil {
 		return err
+	}
+	if len(r.GetChanges()) == 0 && !f.dryRun {
+		expanding := func(v planView) bool { return addsDisk(v) && v.Worker == fsm.Coordinator }
+		if earlier, err := followRunning(cmd, true, expanding); err != nil {
+			return err
+		} else if earlier != nil {
+			return console.Emit(cmd, earlier, nil, func(w io.Writer) { fmt.Fprintf(w, "plan %s has balanced the data\n", earlier.ID) })
+		}
 	}
 	return connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
 		m, err := requestPlan(ctx, c, func(ctx context.Context, api coordinatorapi.Member, o ...coordinatorapi.CallOption) (*v1.Plan, error) {

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
@@ -51,7 +53,9 @@ func poolRaise() *cobra.Command {
 // RaisePools plans the change, and runs it if it is confirmed. The preview is nil unless the user has confirmed it at the prompt.
 func RaisePools(cmd *cobra.Command, name string, yes bool, preview *plan.Plan) error {
 	r := &v1.PlanPoolRequest{Name: name, Raise: true, DryRun: !yes}
-	earlier, err := followRunningRaise(cmd, yes)
+	earlier, err := followRunning(cmd, yes, func(v planView) bool {
+		return v.Subject == pools.SubjectCopies || addsDisk(v) && v.Phase == plan.Running
+	})
 	if err != nil {
 		return err
 	}
@@ -83,17 +87,18 @@ func RaisePools(cmd *cobra.Command, name string, yes bool, preview *plan.Plan) e
 	return console.Unconfirmed(cmd)
 }
 
-// followRunningRaise waits for the plan of an earlier `pool raise`, and returns it, or nil if none runs. The status keeps proposing the
-// command until that plan has raised min_size. Without wait, a running plan is only mentioned.
-func followRunningRaise(cmd *cobra.Command, wait bool) (*planView, error) {
+// addsDisk reports whether a plan creates an OSD on a new disk, and so may end with an expansion.
+func addsDisk(v planView) bool { return strings.HasPrefix(v.Subject, osd.Subject+" on ") }
+
+// followRunning waits for the running plans that do a command's work, and returns the last one, or nil if none runs. The status keeps
+// proposing `pool raise` until such a plan has raised min_size. Without wait, a running plan is only mentioned.
+func followRunning(cmd *cobra.Command, wait bool, doesWork func(planView) bool) (*planView, error) {
 	var list []planView
 	err := connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) (err error) {
 		list, err = listPlans(ctx, c, false)
 		return err
 	})
-	i := slices.IndexFunc(list, func(v planView) bool {
-		return v.Subject == pools.SubjectCopies && v.PausedBy == "" && v.Phase.Moves()
-	})
+	i := slices.IndexFunc(list, func(v planView) bool { return doesWork(v) && v.PausedBy == "" && v.Phase.Moves() })
 	if err != nil || i < 0 {
 		return nil, err
 	}
@@ -112,5 +117,9 @@ func followRunningRaise(cmd *cobra.Command, wait bool) (*planView, error) {
 		running = now
 		show(now)
 	})
-	return &running, err
+	if err != nil {
+		return nil, err
+	}
+	next, err := followRunning(cmd, wait, doesWork)
+	return cmp.Or(next, &running), err
 }

@@ -40,7 +40,7 @@ func (a *Agent) act(ctx context.Context, action agentapi.Action) (agentapi.Actio
 		if a.OSDs == nil {
 			return agentapi.ActionResult{}, agentapi.ErrNoCluster
 		}
-		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt})
+		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt, Expand: true})
 	case agentapi.PlanNewDisk:
 		p, err = a.hardware.planNewDisk(ctx, action.OSD, action.Disks[0])
 	case agentapi.PlanFormat:

@@ -180,6 +180,9 @@ func (a *Agent) busy(id plan.DiskID) (bool, error) {
 		if e.Plan.ID != running && (!e.Touched || e.Status.Phase.Final() || growsOSD(e) && (!e.Status.Phase.Moves() || a.isRefused(e.Plan.ID))) {
 			continue
 		}
+		if osd.LeavesRunning(e.Plan, e.Status.Step, id) {
+			continue
+		}
 		if slices.ContainsFunc(e.Plan.Disks, func(d plan.Disk) bool { return d.ID == id }) || slices.Contains(busyVolumes(e), id) {
 			return true, nil
 		}

@@ -147,11 +147,8 @@ func (a *Adviser) propose(ctx context.Context, p plan.Plan, state json.RawMessag
 	if isApproved && approval != nil {
 		commands = append(commands, approval)
 	}
-	for _, b := range commands {
-		response, err := a.Log.Apply(ctx, fsm.NewCommand(fsm.Adviser, "", time.Now(), b))
-		if err := errors.Join(err, response.Err()); err != nil {
-			return err
-		}
+	if err := applyAs(ctx, a.Log, fsm.Adviser, commands...); err != nil {
+		return err
 	}
 	if wanted {
 		a.Logger.Info("plan proposed", logging.KeyPlan, p.ID, "what", p.What)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 )
 
 // maxPlanSize is the maximum size of a plan, in bytes.
@@ -36,7 +37,11 @@ func (s *Server) ProposePlan(ctx context.Context, r *coordinatorv1.ProposePlanRe
 	}
 	node := r.GetNode()
 	if identity := caller(ctx); identity.Role == pki.Agent {
-		if node != identity.Name || slices.ContainsFunc(p.Steps, func(step plan.Step) bool { return step.Executor == fsm.Coordinator }) {
+		own := p.Steps
+		if expansion.Includes(p) && osd.Makes(p) {
+			own = own[:len(own)-1]
+		}
+		if node != identity.Name || slices.ContainsFunc(own, func(step plan.Step) bool { return step.Executor == fsm.Coordinator }) {
 			return nil, fault.New(fault.Denied, "%s may only propose plans for the disks of its own node, %s", identity, identity.Name)
 		}
 	}
@@ -241,6 +246,10 @@ func (s *Server) changedPlans(ctx context.Context, id plan.ID, sent map[plan.ID]
 
 // noteOn explains why an unfinished plan does not move, or returns "".
 func noteOn(state *fsm.State, e *fsm.Entry) string {
+	if e.Phase == plan.Cancelled && isExpanding(e) {
+		return fmt.Sprintf("the OSD runs, and Ceph finishes the copies that it has begun: to continue, run `holdfast plan resume %[1]s`; "+
+			"to leave the data where it is, run `holdfast plan abandon %[1]s`", shell.Quote(string(e.Plan.ID)))
+	}
 	if e.Phase == plan.Cancelled && !e.Over() {
 		return osd.DescribeCancelled(e.Plan, e.Status().Step)
 	}

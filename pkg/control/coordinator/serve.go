@@ -44,6 +44,8 @@ var methodRoles = map[string][]pki.Role{
 	"ReportStep":  {pki.Agent},
 	"PutReport":   {pki.Agent},
 
+	"ListPolicies":  {pki.Agent, pki.Admin, pki.Operator}, // with ListPools, to predict an expansion
+	"ListPools":     {pki.Agent, pki.Admin, pki.Operator},
 	"GetLogVersion": {pki.Coordinator, pki.Admin, pki.Operator},
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 )
 
@@ -71,6 +72,11 @@ func (w *Worker) lead(ctx context.Context, term uint64) error {
 	w.enterTerm(term)
 	if err := errors.Join(w.guard(ctx), w.finishCancellations(ctx)); err != nil {
 		return err
+	}
+	var passedOn []fsm.Body
+	w.Log.View(func(s *fsm.State) { passedOn = stageCommands(s) })
+	if err := applyAs(ctx, w.Log, expansionAuthor, passedOn...); err != nil { // the other plans must still run
+		w.Logger.Warn("cannot pause, resume or end a stage of an expansion", logging.KeyError, err)
 	}
 	for _, e := range w.claimDuePlans() {
 		w.runs.Go(func() {
@@ -255,13 +261,14 @@ func (w *Worker) finishCancellations(ctx context.Context) error {
 
 // guard pauses the coordinator's plans while the cluster is unhealthy or the plans are stuck. Afterwards, it resumes the plans that it
 // paused. A plan that starts to use new OSDs ignores the cluster's health, because it is the remedy for missing copies and for full OSDs.
+// So does an expansion, whose waves check the health themselves.
 func (w *Worker) guard(ctx context.Context) error {
 	pauses, remedies := map[plan.ID]*fsm.Pause{}, map[plan.ID]bool{}
 	w.Log.View(func(s *fsm.State) {
 		for id, e := range s.Plans {
 			if e.Held() && e.Worker() == fsm.Coordinator && e.Phase != plan.Stopped && e.Phase != plan.Cancelled &&
 				(e.Pause == nil || e.Pause.By == fsm.Coordinator) {
-				pauses[id], remedies[id] = e.Pause, pools.Grows(e.Plan)
+				pauses[id], remedies[id] = e.Pause, pools.Grows(e.Plan) || expansion.Includes(e.Plan) || isStage(e)
 			}
 		}
 	})

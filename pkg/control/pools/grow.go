@@ -84,15 +84,15 @@ func (w world) withGrowStep(p plan.Plan) (plan.Plan, error) {
 // grow implements a KindGrow step.
 type grow struct {
 	growArgs
+	*meter
 
-	cluster   ceph.Cluster
-	heartbeat func() // reports that the step is still running
+	cluster ceph.Cluster
 }
 
 var _ executor.Step = (*grow)(nil)
 
 func (g *grow) stepFor(pool Raise) *raise {
-	return &raise{set: &set{Set: pool.Set, cluster: g.cluster, heartbeat: g.heartbeat}, want: pool}
+	return &raise{set: &set{Set: pool.Set, cluster: g.cluster, meter: g.meter}, want: pool}
 }
 
 // remaining returns the OSDs that have no weight yet. It fails if one of them is not usable.
@@ -157,7 +157,7 @@ func (g *grow) Do(ctx context.Context) error {
 	}
 	// A PG that keeps all its copies on the old host is complete before it has moved.
 	isPlaced := func(s pgstate.State) bool { return s.Complete() && s.Settled() }
-	all := &set{cluster: g.cluster, heartbeat: g.heartbeat}
+	all := &set{cluster: g.cluster, meter: g.meter}
 	if err := all.awaitPools(ctx, awaited, isPlaced); err != nil {
 		return err
 	}

@@ -49,8 +49,16 @@ type world struct {
 // package rebalance moves data to them with less load.
 func (w world) withNewOSDs(ctx context.Context, c ceph.Cluster, policies func(string) []byte) (world, error) {
 	fresh, err := survey.NewOSDs(ctx, c, w.cluster())
-	if err != nil || len(fresh) == 0 {
+	if err != nil {
 		return w, err
+	}
+	return w.with(fresh, policies)
+}
+
+// with is withNewOSDs for the given OSDs.
+func (w world) with(fresh []placement.NewOSD, policies func(string) []byte) (world, error) {
+	if len(fresh) == 0 {
+		return w, nil
 	}
 	raises, err := w.cluster().RaisesWith(fresh)
 	if err != nil {

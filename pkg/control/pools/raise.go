@@ -63,6 +63,27 @@ func (k *Keeper) planRaise(ctx context.Context, name string, policies func(strin
 			return p, nil, err
 		}
 	}
+	return k.planRaiseOf(ctx, c, w, name, policies)
+}
+
+// PlanRaiseWith plans the copies and PGs of all pools with automatic replication, and uses no OSDs without a weight but the given ones. It
+// returns a NothingToRaiseError if no pool gains anything.
+func (k *Keeper) PlanRaiseWith(
+	ctx context.Context, fresh []placement.NewOSD, policies func(string) []byte,
+) (plan.Plan, json.RawMessage, error) {
+	c, w, err := k.read(ctx)
+	if err == nil {
+		w, err = w.with(fresh, policies)
+	}
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	return k.planRaiseOf(ctx, c, w, "", policies)
+}
+
+func (k *Keeper) planRaiseOf(
+	ctx context.Context, c ceph.Cluster, w world, name string, policies func(string) []byte,
+) (p plan.Plan, state json.RawMessage, err error) {
 	now, more := w.target(), map[string]uint32{}
 	if k.RaisesPGs {
 		more = w.morePGs(name, policies)
@@ -87,7 +108,7 @@ func (k *Keeper) planRaise(ctx context.Context, name string, policies func(strin
 		}
 	}
 	if len(p.Steps) == 0 {
-		return p, nil, w.nothingToRaise(w.pool(name), p.Notes)
+		return p, nil, NothingToRaiseError{w.nothingToRaise(w.pool(name), p.Notes)}
 	}
 	describeRaise(&p, w.states(), after)
 	if len(w.fresh) > 0 {
@@ -173,6 +194,12 @@ func checkRaisable(w world, name string) error {
 		return nil
 	}
 }
+
+// NothingToRaiseError explains why no pool can get more copies or PGs. Its class is fault.Precondition.
+type NothingToRaiseError struct{ error }
+
+// Unwrap returns the explanation.
+func (e NothingToRaiseError) Unwrap() error { return e.error }
 
 func (w world) nothingToRaise(p *osdmap.Pool, notes []string) error {
 	switch unused := w.cluster().Weightless(); {

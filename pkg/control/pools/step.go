@@ -33,14 +33,14 @@ func Steps(c ceph.Cluster) executor.Registry {
 			return step, nil
 		},
 		KindSet: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-			step := &set{cluster: c, heartbeat: func() { report(executor.Progress{}) }}
+			step := &set{cluster: c, meter: newMeter(s, report)}
 			if err := json.Unmarshal(s.Args, &step.Set); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the plan step that changes a pool: %w", err)
 			}
 			return step, nil
 		},
 		KindRaise: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-			step := &raise{set: &set{cluster: c, heartbeat: func() { report(executor.Progress{}) }}}
+			step := &raise{set: &set{cluster: c, meter: newMeter(s, report)}}
 			if err := json.Unmarshal(s.Args, &step.want); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the plan step that adds copies to a pool: %w", err)
 			}
@@ -48,7 +48,7 @@ func Steps(c ceph.Cluster) executor.Registry {
 			return step, nil
 		},
 		KindGrow: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-			step := &grow{cluster: c, heartbeat: func() { report(executor.Progress{}) }}
+			step := &grow{cluster: c, meter: newMeter(s, report)}
 			if err := json.Unmarshal(s.Args, &step.growArgs); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the plan step that starts to use new OSDs: %w", err)
 			}
@@ -179,9 +179,9 @@ func (s *create) Verify(ctx context.Context) error {
 // set implements the step that changes a pool.
 type set struct {
 	Set
+	*meter
 
-	cluster   ceph.Cluster
-	heartbeat func() // reports that the step is still running
+	cluster ceph.Cluster
 }
 
 var _ executor.Step = (*set)(nil)
@@ -299,6 +299,7 @@ func (s *set) awaitPools(ctx context.Context, pools []string, isReady func(pgsta
 			since = time.Now() // progress is unknown
 			return false, err
 		}
+		s.measure(now.objects)
 		still++
 		if now.pgs > 0 {
 			still = 0

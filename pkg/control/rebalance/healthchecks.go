@@ -31,11 +31,11 @@ func Trouble(ctx context.Context, c ceph.Cluster, degraded float64) (string, err
 	if err != nil {
 		return "", err
 	}
-	return trouble(ctx, c, now, degraded)
+	return trouble(ctx, c, now, degraded, false)
 }
 
 // trouble is like Trouble, but takes a PG summary that was already fetched.
-func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64) (string, error) {
+func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64, addsSpace bool) (string, error) {
 	data, err := c.Mon(ctx, map[string]any{"prefix": "health"}, nil)
 	if err != nil {
 		return "", err
@@ -49,7 +49,9 @@ func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64
 	if err := json.Unmarshal(data, &health); err != nil {
 		return "", fmt.Errorf("read health from %.200q: %w", data, err)
 	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(health.Checks)), func(name string) bool { return health.Checks[name].Muted })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(health.Checks)), func(name string) bool {
+		return health.Checks[name].Muted || addsSpace && slices.Contains(fullnessChecks, name)
+	})
 	errors := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return health.Checks[name].Severity != "HEALTH_ERR" || !slices.ContainsFunc(relevantCheckPrefixes, func(beginning string) bool {
 			return strings.HasPrefix(name, beginning)

@@ -33,6 +33,8 @@ type How struct {
 	// Backfills and Bytes limit the PG moves of one step. 0 means that the limit is not set.
 	Backfills int   `json:"wave_backfills,omitempty"`
 	Bytes     int64 `json:"wave_bytes,omitempty"`
+	// AddsSpace lets data move while OSDs are full, because the plan is the remedy.
+	AddsSpace bool `json:"adds_space,omitempty"`
 }
 
 // options converts h to Options. backfills is the default limit of a wave.
@@ -97,6 +99,9 @@ func Plan(now placement.Cluster, state State, o Options) (plan.Plan, error) {
 	if m.places, err = placesHash(now.Crush); err != nil {
 		return plan.Plan{}, err
 	}
+	if m.mayFail, err = now.DisksThatMayFail(); err != nil {
+		return plan.Plan{}, err
+	}
 	return m.plan(change)
 }
 
@@ -107,6 +112,7 @@ type planBuilder struct {
 	state   State  // the state after the steps so far
 	places  string // the placesHash after the steps so far
 	waves   *placement.Waves
+	mayFail int // disks; Ceph keeps the old copy of a PG until the new one is complete
 	steps   []plan.Step
 }
 
@@ -152,7 +158,7 @@ func (m *planBuilder) plan(change *placement.Change) (plan.Plan, error) {
 	if p.State, err = json.Marshal(m.state); err != nil {
 		return plan.Plan{}, fmt.Errorf("encode state: %w", err)
 	}
-	return p.Seal(1)
+	return p.Seal(m.mayFail)
 }
 
 // step appends the plan step for wave i, unless it is empty.
@@ -163,7 +169,7 @@ func (m *planBuilder) step(i int) error {
 	step := plan.Step{
 		Kind: KindWave, What: fmt.Sprintf("wave %d of %d: %d PGs get other OSDs, %s move", i+1, len(m.waves.Steps), len(w.Upmaps), bytes),
 		Executor: "coordinator",
-		Requires: []string{"their upmaps are as they were planned from"}, Sync: bytes, Passes: 1, Redundancy: 1,
+		Requires: []string{"their upmaps are as they were planned from"}, Sync: bytes, Passes: 1, Redundancy: m.mayFail,
 		Forecast: int64((bytes + placement.CopyRate - 1) / placement.CopyRate),
 	}
 	args := any(w)

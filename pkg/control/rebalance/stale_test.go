@@ -248,7 +248,7 @@ func TestAPlanIsMadeAnewAsItWasAskedFor(t *testing.T) {
 	}
 	for _, step := range next.Steps {
 		var w Wave
-		if err := json.Unmarshal(step.Args, &w); err != nil || w.How != (How{placement.PreferPairs, 1, 3 * fakeBytes}) {
+		if err := json.Unmarshal(step.Args, &w); err != nil || w.How != (How{placement.PreferPairs, 1, 3 * fakeBytes, false}) {
 			t.Errorf("%v: %+v", err, w.How)
 		}
 		count := map[int32]int{}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -84,10 +85,41 @@ func newOSDEdits(ctx context.Context, c ceph.Cluster, now placement.Cluster) (ed
 	if err != nil || slices.ContainsFunc(now.OSDs.Pools, func(p osdmap.Pool) bool { return now.SpreadsSingleCopy(grown, &p) }) {
 		return nil, err
 	}
+	return placements(fresh), nil
+}
+
+func placements(fresh []placement.NewOSD) (edits []Edit) {
 	for _, osd := range fresh {
 		edits = append(edits, Edit{Do: Place, Item: osd.ID, Weight: osd.Weight})
 	}
-	return edits, nil
+	return edits
+}
+
+// PlanWith returns a plan that gives OSDs their weights and balances the cluster, and the state that it is based on. It returns ErrNothing,
+// or fault.Unavailable while the cluster is changing.
+func (p *Planner) PlanWith(ctx context.Context, fresh []placement.NewOSD, backfills int) (plan.Plan, json.RawMessage, error) {
+	cluster, err := p.Cluster()
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	now, state, err := Read(ctx, cluster)
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	if !isStable(now.OSDs) || now.UnknownPGs() > 0 {
+		return plan.Plan{}, nil, fault.New(fault.Unavailable, "PGs are still being split, an OSD is down, or the flag %s is set", flagNorebalance)
+	}
+	o := How{AddsSpace: true}.options(backfills)
+	o.Edits = placements(fresh)
+	created, err := Plan(now, state, o)
+	if err != nil {
+		return plan.Plan{}, nil, err
+	}
+	data, err := json.Marshal(state)
+	if err != nil {
+		return plan.Plan{}, nil, fmt.Errorf("encode state: %w", err)
+	}
+	return created, data, nil
 }
 
 // unpinned records that the whole search has found nothing in a state.

@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -85,12 +86,15 @@ func (g *gate) checkCluster(ctx context.Context, bounds Throttle) error {
 			clear(g.moving)
 		}
 	}
-	reason, err := trouble(ctx, g.wave.cluster, now, bounds.Degraded)
+	reason, err := trouble(ctx, g.wave.cluster, now, bounds.Degraded, g.wave.How.AddsSpace)
 	if err != nil {
 		return err
 	}
 	if g.wave.slow, err = g.whySlow(ctx, bounds.Latency); err != nil {
 		return err
+	}
+	if g.wave.How.AddsSpace { // the coordinator pauses other plans, and gives the reason there
+		g.wave.slow = cmp.Or(reason, g.wave.slow)
 	}
 	g.healthy, g.checkedAt = reason == "" && g.wave.slow == "", asked
 	return nil

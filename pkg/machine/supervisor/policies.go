@@ -37,10 +37,5 @@ func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
 	}
 	client := coordinatorapi.New(store, ob.in.CoordinatorAddresses())
 	defer client.Close()
-	policies, err := client.Policies(ctx)
-	specs := map[string][]byte{}
-	for name, p := range policies {
-		specs[name] = p.GetSpec()
-	}
-	return specs, err
+	return client.PolicySpecs(ctx)
 }

@@ -71,6 +71,7 @@ func TestDryRunsAndPromptsOnARealCluster(t *testing.T) {
 	token := m.prints(`--token '(.*)'`, "disk", "wipe", disk, "--dry-run")[1]
 	m.changesOnlyIfAnswered(token, "disk wipe "+disk, func() string { return m.must("wipefs", disk) })
 	third := m.disk("8GiB")
+	m.lab.coordinatesAgents = true
 	m.startAgentFor(disk, "STATE", third)
 	m.prints(`(?s)copies of the data: 1 -> 2.*usable space: about`, "osd", "prepare", disk, "--dry-run")
 	m.changesOnlyIfAnswered("y", "osds prepare "+disk, ceph("osd pool get rbd size"))

@@ -42,6 +42,10 @@ func (m *machine) startAgent(disks ...string) {
 	for _, disk := range disks {
 		args = append(args, "--device", strings.TrimSpace(m.must("realpath", disk)))
 	}
+	if m.lab.coordinatesAgents {
+		dir := filepath.Join(m.dir, "coordinator")
+		args = append(args, "--coordinators", "file:"+filepath.Join(dir, "admin", "endpoints"), "--certs", filepath.Join(dir, "agent"))
+	}
 	m.start("", args...)
 }
 

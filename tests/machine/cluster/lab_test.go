@@ -30,6 +30,8 @@ type lab struct {
 	mounts   []string // in the namespace of the test
 	looped   string   // a daemon that the test has made crash repeatedly, which the status reports for ten more minutes
 	wasCut   bool     // whether a machine has lost its network, so that Ceph may have evicted its clients
+
+	coordinatesAgents bool // startAgent connects its agents to the coordinators
 }
 
 // newLab boots the machines m1 to mN at 10.77.0.1 to 10.77.0.N, and removes them when the test finishes.

@@ -311,9 +311,7 @@ func (k *diskOwner) addDisk() {
 	k.nas.lab.eventually(10*time.Minute, "the space has arrived, and no plan for the disk waits", func() (bool, string) {
 		k.visit("")
 		text := k.textOf("main")
-		// A fourth OSD also allows more PGs. That is a proposal of its own, which the space does not depend on.
-		waiting := strings.Count(text, "Review the plan") - strings.Count(text, "PGs that there are disks for")
-		return figure(free) > promised-promised/20 && waiting <= 0, fmt.Sprint("promised: ", promised, "\n", text)
+		return figure(free) > promised-promised/20 && !strings.Contains(text, "Review the plan"), fmt.Sprint("promised: ", promised, "\n", text)
 	})
 	k.t.Logf("free: %s before, %s promised, %s afterwards", before, promised, figure(free))
 }

@@ -8,6 +8,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -50,6 +51,8 @@ type Progress struct {
 	Mark string `json:"mark,omitempty"`
 	// Held gives the reason why the step is waiting, or "".
 	Held string `json:"held_back,omitempty"`
+	// OnlyWaits lets a pause or a cancellation interrupt the step at this report.
+	OnlyWaits bool `json:"-"`
 }
 
 // Make creates the implementation of one kind of step. Do may call report at any time; it does not block for long.
@@ -110,7 +113,7 @@ type Executor struct {
 	// Cancelled is called before each step. If it is nil, the run is never cancelled.
 	Cancelled func() bool
 	// Paused is called before each step that has not started. If it is nil, the run never pauses. A step that has already started is not
-	// paused, because md would continue anyway. Instead, the caller's throttle slows that step down.
+	// paused, because md would continue anyway. Instead, the caller's throttle slows that step down. See also Progress.OnlyWaits.
 	Paused func() bool
 	// Watch receives every change of the status. It may be nil.
 	Watch func(Status)
@@ -156,6 +159,9 @@ func (e *Executor) Run(ctx context.Context, p plan.Plan, j Journal) error {
 			if ctx.Err() != nil {
 				return ctx.Err() // the caller has stopped the run; the plan has not failed
 			}
+			if r.halted != nil {
+				return r.halted
+			}
 			err = fmt.Errorf("step %d of %d, %s: %w", i+1, len(p.Steps), p.Steps[i].What, err)
 			return errors.Join(err, e.append(j, Record{Event: Stopped, Step: i, Error: err.Error()}))
 		}
@@ -191,9 +197,13 @@ type run struct {
 	index         int
 	lastJournaled time.Time // when progress was last journalled
 	mark          string    // the mark that was last journalled
+	interrupt     context.CancelFunc
+	halted        error // the result of halt, if that has interrupted the step
 }
 
 func (r *run) step(ctx context.Context) error {
+	ctx, r.interrupt = context.WithCancel(ctx)
+	defer r.interrupt()
 	s := r.plan.Steps[r.index]
 	step, err := r.Registry[s.Kind](s, r.progress)
 	if err != nil {
@@ -208,7 +218,7 @@ func (r *run) step(ctx context.Context) error {
 		if err := r.append(r.journal, Record{Event: StepBegun, Step: r.index}); err != nil {
 			return err
 		}
-		if err := step.Do(ctx); err != nil {
+		if err := cmp.Or(step.Do(ctx), r.halted); err != nil {
 			return err
 		}
 		if err := r.append(r.journal, Record{Event: StepDone, Step: r.index}); err != nil {
@@ -228,6 +238,13 @@ func (r *run) step(ctx context.Context) error {
 // progress passes every progress report to the watcher. It writes the report to the journal only periodically, and whenever the mark
 // changes. If that write fails, the step fails when it writes its next record.
 func (r *run) progress(p Progress) {
+	if p.OnlyWaits && r.halted == nil {
+		r.halted = r.halt(r.journal, r.index, false, false)
+	}
+	if r.halted != nil {
+		r.interrupt()
+		return
+	}
 	r.notify(StepProgress, &p)
 	now := r.Now()
 	if r.lastJournaled.IsZero() {

@@ -291,3 +291,36 @@ func TestAPlanThatWasOnlyLookedAtTouchedNothing(t *testing.T) {
 		}
 	}
 }
+
+// waiter is a step that waits until it is interrupted.
+type waiter struct{ half }
+
+func (w waiter) Do(ctx context.Context) error {
+	for range 3 {
+		w.report(executor.Progress{OnlyWaits: true})
+	}
+	return ctx.Err()
+}
+
+func TestAStepThatOnlyWaitsIsInterrupted(t *testing.T) {
+	for phase, want := range map[plan.Phase]error{plan.Cancelled: executor.ErrCancelled, plan.Paused: executor.ErrPaused} {
+		w, calls := newWorld(), 0
+		e, j := w.executor(), &memory{world: w}
+		e.Registry["0"] = func(_ plan.Step, report func(executor.Progress)) (executor.Step, error) {
+			return waiter{half{w, 0, report}}, nil
+		}
+		isAsked := func() bool { calls++; return calls > 2 }
+		if phase == plan.Cancelled {
+			e.Cancelled = isAsked
+		} else {
+			e.Paused = isAsked
+		}
+		err := e.Run(t.Context(), fakePlan(t), j)
+		if s := executor.StatusOf(fakePlan(t), j.records); !errors.Is(err, want) || s.Phase != phase || s.Step != 0 {
+			t.Errorf("want %s, got %+v, %v", phase, s, err)
+		}
+		if err := w.executor().Run(t.Context(), fakePlan(t), j); err != nil || w.halves[0] != 2 {
+			t.Errorf("%s, and resumed: %v, %v", phase, w.halves, err)
+		}
+	}
+}

@@ -126,6 +126,20 @@ func (s *Status) remainingSeconds(p plan.Plan, rate storage.Bytes) int64 {
 	return planned
 }
 
+// Bytes measures the whole plan, so that the progress does not drop when a new step starts.
+func (s Status) Bytes(p plan.Plan) (done, total storage.Bytes) {
+	for i, step := range p.Steps {
+		total += step.Sync
+		switch {
+		case i < s.Step:
+			done += step.Sync
+		case i == s.Step && s.Progress.Total > 0:
+			done += storage.Bytes(float64(step.Sync) * min(1, float64(s.Progress.Done)/float64(s.Progress.Total)))
+		}
+	}
+	return done, total
+}
+
 // String formats the status as one line: "step 2/3 reshape ... 41 % 143 MiB/s, about 1h10m left".
 func (s Status) String() string {
 	if s.Note != "" {
@@ -151,7 +165,10 @@ func (s Status) String() string {
 		text += fmt.Sprintf(" %s/s", s.Progress.Rate)
 	}
 	if s.Progress.Held != "" {
-		text += fmt.Sprintf(", delayed: %s", s.Progress.Held)
+		return fmt.Sprintf("%s, delayed: %s", text, s.Progress.Held) // the remaining time is unknown
+	}
+	if s.Ahead != nil && s.Ahead.Left <= 0 { // the finished steps do not predict those that copy nothing
+		return text
 	}
 	if f := s.Ahead; f != nil {
 		return fmt.Sprintf("%s, %s to go, ETA %s-%s", text, f.Left, plan.Duration(f.Low), plan.Duration(f.High))

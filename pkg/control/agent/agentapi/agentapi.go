@@ -50,6 +50,10 @@ type OSDRequest struct {
 	Why     string `json:"why,omitempty"`     // for remove and replace: the OSD's problem, shown to the approver
 	DryRun  bool   `json:"dry_run,omitempty"` // do not store the plan
 
+	// Expand lets the plan of prepare continue until the pools use the disk. With KeepCopies, the disk only adds space.
+	Expand     bool `json:"expand,omitempty"`
+	KeepCopies bool `json:"keep_copies,omitempty"`
+
 	DB     string        `json:"db,omitempty"`            // for a new OSD: the device for its DB, named like Disk
 	DBSize storage.Bytes `json:"db_size_bytes,omitempty"` // the DB's size on a whole disk; 0 means the default
 }

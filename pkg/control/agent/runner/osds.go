@@ -41,6 +41,9 @@ type OSDs struct {
 	Runs Daemons
 	// Host is the node's name. It is needed for daemons in containers, whose addresses differ from the node's.
 	Host string
+	// Policies returns the specs of the coordinators' policies, or fault.Unsupported if they cannot run an expansion. It is nil without
+	// coordinators.
+	Policies func(ctx context.Context) (map[string][]byte, error)
 	// Tune changes a Node before it is used, for tests; may be nil.
 	Tune func(*osd.Node)
 	// Generation returns the generation of the disk inventory. It may be nil. If it is set, Activate reads no disk as long as all OSDs are
@@ -223,6 +226,9 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	case agentapi.RemoveWithoutDB:
 		return n.LostDBPlan(ctx)
 	case "prepare":
+		if r.Expand {
+			return o.planExpansion(ctx, n, request, r.KeepCopies)
+		}
 		return n.NewPlan(ctx, request)
 	case "adopt":
 		return n.AdoptPlan(ctx, request.Disk)
@@ -233,7 +239,7 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	case agentapi.NewDisk:
 		return n.NewDiskPlan(ctx, r.ID, request)
 	case "replace":
-		return n.RemovePlan(ctx, r.ID, r.Wipe, &request, r.Why)
+		return n.ReplacePlan(ctx, r.ID, r.Wipe, request, r.Why)
 	default:
 		return plan.Plan{}, fault.New(fault.Invalid, "unknown operation %q for an OSD", r.Do)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/disk/md"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stack"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/stacksteps"
@@ -77,7 +78,11 @@ func (m *Machine) Run(ctx context.Context, id plan.ID, watch func(executor.Statu
 		Registry: registry, Now: time.Now, Watch: watch,
 		Cancelled: func() bool { return m.Ledger.Cancelled(id) }, Paused: func() bool { return m.Ledger.Paused(id) },
 	}
-	if err := errors.Join(e.Run(ctx, p, m.wrapJournal(ctx, stacks, j)), clearSpeedLimits(p, stacks)); err != nil {
+	own := p
+	if expansion.Includes(p) { // the coordinators run that step, and journal it
+		own.Steps = p.Steps[:len(p.Steps)-1]
+	}
+	if err := errors.Join(e.Run(ctx, own, m.wrapJournal(ctx, stacks, j)), clearSpeedLimits(p, stacks)); err != nil {
 		return fmt.Errorf("plan %s: %w", id, err)
 	}
 	return nil

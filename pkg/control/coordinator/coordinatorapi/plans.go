@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
@@ -111,4 +112,42 @@ func (c *Client) Policies(ctx context.Context) (map[string]*v1.Policy, error) {
 		token = page.GetNextPageToken()
 	}
 	return all, nil
+}
+
+// riseTimeout is how long a new cluster needs to raise its version.
+const riseTimeout = 10 * time.Second
+
+// PoliciesForExpansion is PolicySpecs, but returns fault.Unsupported if the coordinators cannot run an expansion.
+func (c *Client) PoliciesForExpansion(ctx context.Context) (map[string][]byte, error) {
+	var version clusterversion.State
+	started := time.Now()
+	err := wait.Until(ctx, retryInterval, func() (_ bool, err error) {
+		version, err = c.ClusterVersion(ctx)
+		return !version.CanRise() || time.Since(started) > riseTimeout, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if version.Version == clusterversion.Oldest {
+		return nil, fault.New(fault.Unsupported, "not all machines are upgraded")
+	}
+	probe, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	_, err = Call(probe, c, func(ctx context.Context, api Member, o ...CallOption) (*v1.ListPoolsResponse, error) {
+		return api.ListPools(ctx, &v1.ListPoolsRequest{PageSize: 1}, o...)
+	})
+	if errors.Is(err, fault.Unsupported) {
+		return nil, fault.New(fault.Unsupported, "the coordinators are not configured for a Ceph cluster")
+	}
+	return c.PolicySpecs(ctx) // the caller reports if Ceph does not respond
+}
+
+// PolicySpecs returns the specs of all policies, by name.
+func (c *Client) PolicySpecs(ctx context.Context) (map[string][]byte, error) {
+	policies, err := c.Policies(ctx)
+	specs := map[string][]byte{}
+	for name, p := range policies {
+		specs[name] = p.GetSpec()
+	}
+	return specs, err
 }
