@@ -45,7 +45,13 @@ type PGSummary struct {
 	// These fields are the recovery rates, per second.
 	RecoveringObjects float64 `json:"recovering_objects_per_sec"`
 	RecoveringBytes   float64 `json:"recovering_bytes_per_sec"`
+	// These fields count copies of objects.
+	Misplaced int64 `json:"misplaced_objects"`
+	Degraded  int64 `json:"degraded_objects"`
 }
+
+// IsRecovering reports whether data is being copied.
+func (s PGSummary) IsRecovering() bool { return s.RecoveringObjects+s.RecoveringBytes > 0 }
 
 // PGCount is the number of PGs in one state.
 type PGCount struct {

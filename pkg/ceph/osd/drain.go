@@ -11,35 +11,31 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
-// drainMeasureInterval is how often the data on a draining OSD is measured. The OSDs report it that often.
-const drainMeasureInterval = 5 * time.Second
-
 // awaitDrained is like awaitSafe, but keeps waiting while data is being copied, which takes days for a large disk.
 func (n *Env) awaitDrained(ctx context.Context, id int) error {
-	safe, moved := n.continuously(falseDuringOutage(n.safeToDestroy(id))), time.Now()
-	var measured time.Time
-	progress := executor.Progress{OnlyWaits: true}
+	drained, moved := n.continuously(falseDuringOutage(n.isDrained(id))), time.Now()
+	var peak int64 // the most objects that were not in their place
 	return wait.Until(ctx, pollInterval, func() (bool, error) {
-		done, err := safe(ctx)
+		done, err := drained(ctx)
 		if done || err != nil {
 			return done, err
 		}
-		isMoving, rate, err := n.recovering(ctx)
-		if err != nil {
+		status, err := commands.GetStatus(ctx, n.Cluster)
+		if err != nil && !isTemporary(err) {
 			return false, err
 		}
-		if isMoving {
+		pgs := status.PGMap
+		if pgs.IsRecovering() {
 			moved = time.Now()
 		}
 		if time.Since(moved) > n.timeout() {
 			return false, fault.New(fault.Precondition, "%s still has data that cannot be moved to another OSD, and nothing was copied for %s. "+
 				"Check `holdfast status`, create another OSD (`holdfast osd prepare DISK`), then resume this plan", name(id), n.timeout())
 		}
-		if n.Report != nil && time.Since(measured) >= drainMeasureInterval {
-			measured, progress.Rate = time.Now(), rate
-			n.measureDrain(ctx, id, &progress)
+		progress, left := executor.Progress{OnlyWaits: true, Rate: storage.Bytes(pgs.RecoveringBytes)}, pgs.Misplaced+pgs.Degraded
+		if peak = max(peak, left); peak > 0 && err == nil {
+			progress.Done, progress.Total = storage.Bytes(float64(n.Expected)*float64(peak-left)/float64(peak)), n.Expected
 		}
-		progress.Held = ""
 		if time.Since(moved) > 2*n.settleTime() {
 			progress.Held = "no data is moving: see `holdfast status`"
 		}
@@ -48,22 +44,13 @@ func (n *Env) awaitDrained(ctx context.Context, id int) error {
 	})
 }
 
-// recovering reports whether data is being copied, and the bytes per second. It returns false while no monitor responds.
-func (n *Env) recovering(ctx context.Context) (bool, storage.Bytes, error) {
-	status, err := commands.GetStatus(ctx, n.Cluster)
-	if isTemporary(err) {
-		return false, 0, nil
-	}
-	return status.PGMap.RecoveringObjects+status.PGMap.RecoveringBytes > 0, storage.Bytes(status.PGMap.RecoveringBytes), err
-}
-
-// measureDrain updates the bytes that have left an OSD, if the manager knows them.
-func (n *Env) measureDrain(ctx context.Context, id int, p *executor.Progress) {
-	ctx, cancel := context.WithTimeout(ctx, drainMeasureInterval)
-	defer cancel()
-	stats, _ := commands.OSDStats(ctx, n.Cluster)
-	if left := storage.Bytes(statOf(stats, id).DataKB) * storage.KiB; left > 0 {
-		p.Total = max(p.Total, left)
-		p.Done = p.Total - left
+// isDrained also requires clean PGs. The manager discards the statistics of an OSD that is out (ClusterState::ingest_pgstats), so it calls
+// the OSD safe to destroy while other OSDs still have to recover objects from it.
+func (n *Env) isDrained(id int) condition {
+	return func(ctx context.Context) (bool, error) {
+		if safe, err := n.safeToDestroy(id)(ctx); !safe || err != nil {
+			return false, err
+		}
+		return n.allPGsClean(ctx)
 	}
 }

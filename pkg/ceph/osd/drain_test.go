@@ -3,6 +3,7 @@ package osd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,11 +16,12 @@ type draining struct {
 	begun     time.Time
 	copies    time.Duration
 	safe      bool
+	early     bool          // the OSD is called safe while the data is being copied
 	electsFor time.Duration // how long no monitor responds; the outage starts after an hour
 }
 
 func (d draining) Mgr(context.Context, map[string]any, []byte) ([]byte, error) {
-	if !d.safe || time.Since(d.begun) < d.copies {
+	if !d.safe || !d.early && time.Since(d.begun) < d.copies {
 		return nil, fault.New(fault.Busy, "it has data")
 	}
 	return []byte(`{"safe_to_destroy": [3]}`), nil
@@ -30,9 +32,14 @@ func (d draining) Mon(context.Context, map[string]any, []byte) ([]byte, error) {
 	case since > time.Hour && since < time.Hour+d.electsFor:
 		return nil, fault.New(fault.Unavailable, "no monitor answers")
 	case since < d.copies:
-		return []byte(`{"pgmap": {"recovering_bytes_per_sec": 7}}`), nil
+		return statusWith("active+recovering+degraded", 7), nil
 	}
-	return []byte(`{"pgmap": {}}`), nil
+	return statusWith("active+clean", 0), nil
+}
+
+func statusWith(state string, rate int) []byte {
+	return fmt.Appendf(nil, `{"mgrmap": {"available": true},
+		"pgmap": {"num_pgs": 1, "pgs_by_state": [{"state_name": %q, "count": 1}], "recovering_bytes_per_sec": %d}}`, state, rate)
 }
 
 func TestOSDIsWaitedForAsLongAsItsDataMoves(t *testing.T) {
@@ -43,6 +50,7 @@ func TestOSDIsWaitedForAsLongAsItsDataMoves(t *testing.T) {
 	}{
 		"a large disk":                     {draining{copies: 30 * time.Hour, safe: true}, nil, 30 * time.Hour},
 		"a monitor is restarted meanwhile": {draining{copies: 3 * time.Hour, safe: true, electsFor: time.Minute}, nil, 3 * time.Hour},
+		"recovery from the OSD's log":      {draining{copies: time.Hour, safe: true, early: true}, nil, time.Hour},
 		"no room is left":                  {draining{copies: time.Hour}, fault.Precondition, time.Hour + 10*time.Minute},
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -166,7 +166,7 @@ func TestLongWaitReportsItsReason(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			got, started := "", time.Now()
 			n, _ := Connect(func(context.Context) (*Node, error) { return &Node{}, nil }).
-				reportingTo(func(p executor.Progress) { got += "[" + p.Held + "]" })(t.Context())
+				reportingTo(func(p executor.Progress) { got += "[" + p.Held + "]" }, 0)(t.Context())
 			err := n.await(t.Context(), "copies", func(context.Context) (bool, error) { return time.Since(started) > takes, nil })
 			if err != nil || got != want {
 				t.Errorf("a wait of %s reported %q, %v; want %q", takes, got, err, want)

@@ -72,6 +72,8 @@ type Env struct {
 	Settle time.Duration
 	// Report, if it is set, receives the progress of steps that wait.
 	Report func(executor.Progress)
+	// Expected is the data that the step is planned to copy.
+	Expected storage.Bytes
 }
 
 // Request describes a new OSD on a disk. Repeating the same request resumes the work, so the request must be stored before the first run.

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // Args are the arguments of every step of an OSD plan. They hold the request from which the list of steps is built, and the step's kind
@@ -39,11 +40,11 @@ func (n *Node) steps(a Args) ([]Step, error) {
 type Connect func(ctx context.Context) (*Node, error)
 
 // reportingTo lets the step's Node report its progress.
-func (connect Connect) reportingTo(report func(executor.Progress)) Connect {
+func (connect Connect) reportingTo(report func(executor.Progress), expected storage.Bytes) Connect {
 	return func(ctx context.Context) (*Node, error) {
 		n, err := connect(ctx)
 		if err == nil {
-			n.Report = report
+			n.Report, n.Expected = report, expected
 		}
 		return n, err
 	}
@@ -62,7 +63,7 @@ func Registry(connect Connect) executor.Registry {
 			if err := json.Unmarshal(s.Args, &a); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the arguments of step %s: %w", s.Kind, err)
 			}
-			return &plannedStep{connect: connect.reportingTo(report), kind: s.Kind, args: a}, nil
+			return &plannedStep{connect: connect.reportingTo(report, s.Sync), kind: s.Kind, args: a}, nil
 		}
 	}
 	return registry

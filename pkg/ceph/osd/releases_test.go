@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest/recorded"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 )
 
 func TestOSDsOfEachRelease(t *testing.T) {
@@ -58,8 +59,8 @@ func TestMayAnOSDOfEachReleaseGo(t *testing.T) {
 	}
 	for state, want := range map[string]bool{"": false, "moving": true} {
 		recorded.Each(t, state, func(t *testing.T, c recorded.Cluster) {
-			if recovers, _, err := (&Node{Cluster: c}).recovering(t.Context()); err != nil || recovers != want {
-				t.Errorf("data is copied: %v, %v", recovers, err)
+			if status, err := commands.GetStatus(t.Context(), c); err != nil || status.PGMap.IsRecovering() != want {
+				t.Errorf("data is copied: %+v, %v", status.PGMap, err)
 			}
 		})
 	}

@@ -31,7 +31,7 @@ func VolumeRegistry(connect Connect) executor.Registry {
 			if a.Volume.OSD == nil {
 				return nil, fault.New(fault.Invalid, "arguments of step %s: no OSD is specified", s.Kind)
 			}
-			return &volumeStep{connect: connect.reportingTo(report), volume: a.Volume, steps: steps}, nil
+			return &volumeStep{connect: connect.reportingTo(report, s.Sync), volume: a.Volume, steps: steps}, nil
 		}
 	}
 	return executor.Registry{stack.KindMakeOSD: bind(createOnVolume), stack.KindGrowOSD: bind(growOnVolume)}
