@@ -172,10 +172,16 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 	for _, fs := range []string{"ext4", "xfs"} {
 		volumes["encrypted-"+fs] = []string{"--fs", fs, "--parameter", "encrypted=true"}
 	}
+	mount := func(name string) string {
+		if name == "cephfs" { // the writer's shared mappings need it
+			return m1.mount(name, "", "--page-cache")
+		}
+		return m1.mount(name, "")
+	}
 	for name, flags := range volumes {
 		m1.holdfast(append([]string{"volume", "create", name, "--size", "320MiB"}, flags...)...)
 		m1.must("sh", "-c", `cd "$0" && head -c "$1" /dev/urandom | split -b "$2" -a 4 -d - ""`,
-			m1.mount(name, ""), fmt.Sprint(overwrittenFiles*overwrittenSize), fmt.Sprint(overwrittenSize))
+			mount(name), fmt.Sprint(overwrittenFiles*overwrittenSize), fmt.Sprint(overwrittenSize))
 		m1.compareBackup(name, sums)
 		writer := overwrite(name)
 		for _, m := range []*machine{m1, m1, m2, m2} {
@@ -186,14 +192,14 @@ func TestBackupsEqualTheirSnapshots(t *testing.T) {
 		running := m1.start("", "holdfast", "backup", "run", name)
 		for !running.hasExited() { // the backup's accesses must not make an unmount fail
 			m1.holdfast("volume", "umount", name)
-			m1.mount(name, "")
+			mount(name)
 		}
 		if _, stderr, err := running.wait(); err != nil {
 			t.Fatal(err, stderr)
 		}
 		m1.holdfast("volume", "umount", name)
 		m1.compareBackup(name, sums)
-		m1.mount(name, "")
+		mount(name)
 		if saved := m1.compareBackup(name, sums); saved.Unchanged != saved.Files {
 			t.Errorf("%s: files were read again after a clean unmount", name)
 		}
