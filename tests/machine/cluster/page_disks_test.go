@@ -96,6 +96,8 @@ func (k *diskOwner) logIn() {
 }
 
 func (k *diskOwner) addSecondFactor() {
+	k.visit("events")
+	k.shows("root added account olga") // before the page's first start
 	k.visit("account")
 	k.submit("#totp", "Set up", "Scan this code", "current", accountPassword)
 	code, err := totp.GenerateCode(k.textOf("#totp-secret"), time.Now())
@@ -317,8 +319,6 @@ func (k *diskOwner) addDisk() {
 }
 
 func (k *diskOwner) manageAccounts() {
-	k.visit("events")
-	k.shows("root added account olga") // before the page's first start
 	k.visit("settings", "Accounts")
 	k.submit("#add", "Add account", "The account was added", "name", "hall", "password", accountPassword, "repeated", accountPassword)
 	k.nas.prints(`hall +viewer`, "ui", "account", "list")
