@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/native"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/s3"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/tests/harness/realceph"
 	"github.com/holdfast-storage/holdfast/tests/harness/scratch"
@@ -45,8 +46,15 @@ func takeOver(t *testing.T, now *time.Time) *Service {
 		DataDir: c.Dir, FSID: string(c.Entry.ID), Machine: "test", Runner: command.Child{}, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Connect: func(ctx context.Context) (ceph.Cluster, error) { return dialer.Dial(ctx, c.Entry.Endpoint(), admin) },
 		Now:     func() time.Time { return *now }, Command: func(words ...string) string { return strings.Join(words, " ") },
+		Gateway: func() Gateway { return noGateway{} },
 	})
 }
+
+// noGateway is the gateway of a machine without S3.
+type noGateway struct{ Gateway }
+
+func (noGateway) IsOn() bool           { return false }
+func (noGateway) Buckets() []s3.Bucket { return nil }
 
 // TestClockJumps follows a schedule on a real cluster through missed days and a clock that is wrong by years.
 func TestClockJumps(t *testing.T) {
