@@ -144,6 +144,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -benchtime 1x -timeout 30m -bench Crushtool ./pkg/placement/crush
 	go test -run '^$$' -benchtime 1x -timeout 1h -bench 'Balance|Change' ./pkg/placement
 	go test -run '^$$' -benchtime 5x -bench SmallCluster ./tests/machine/placement
+	HOLDFAST_TEST_SYSTEM=1 go test -run '^$$' -benchtime 1x -timeout 40m -bench Expansion ./tests/machine/cluster
 	go test -run '^$$' -bench Pools -benchtime 1x ./pkg/kube/rook/convert
 	go test -run '^$$' -bench ThousandOSDs -benchtime 1x ./pkg/web
 	go test -run '^$$' -bench Up -benchtime 3x ./tests/bench/start

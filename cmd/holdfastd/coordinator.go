@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/raftnode"
 	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
+	"github.com/holdfast-storage/holdfast/pkg/control/hardware"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 )
@@ -275,9 +276,11 @@ func (f *coordinatorFlags) work(
 	steps := rebalance.Steps(cluster, bounds)
 	maps.Copy(steps, pools.Steps(cluster))
 	steps[expansion.Kind] = (&coordinator.Expansions{Log: node, Next: planners.Next}).NewStep
+	steps[hardware.KindDrainHost] = hardware.NewDrainStep(cluster)
 	worker := coordinator.Worker{
 		Log: node, Registry: steps, Logger: log, Replanner: planners.Balance,
-		Trouble: func(ctx context.Context) (string, error) { return rebalance.Trouble(ctx, cluster, bounds().Degraded) },
+		Trouble:     func(ctx context.Context) (string, error) { return rebalance.Trouble(ctx, cluster, bounds().Degraded) },
+		PoolTrouble: func(ctx context.Context) (string, error) { return rebalance.Trouble(ctx, cluster, 1) },
 	}
 	return worker.Run(ctx)
 }

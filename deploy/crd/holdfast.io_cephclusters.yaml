@@ -5634,6 +5634,51 @@ spec:
                       type: object
                     type: array
                     x-kubernetes-list-type: atomic
+                  jobs:
+                    description: Jobs are the unfinished plans that change disks or
+                      pools, with their progress.
+                    items:
+                      description: Job is an unfinished plan. Its fields are those
+                        of `holdfast status -o json`.
+                      properties:
+                        done_bytes:
+                          format: int64
+                          type: integer
+                        left_seconds:
+                          format: int64
+                          type: integer
+                        phase:
+                          type: string
+                        plan:
+                          type: string
+                        rate_bytes_per_second:
+                          format: int64
+                          type: integer
+                        stage:
+                          description: 'Stage is one of: adding copies, moving copies,
+                            changing PGs, balancing.'
+                          type: string
+                        text:
+                          description: Text has all of that in one line.
+                          type: string
+                        total_bytes:
+                          format: int64
+                          type: integer
+                        waits:
+                          description: Waits is the reason why the job makes no progress.
+                          type: string
+                        what:
+                          type: string
+                      required:
+                      - done_bytes
+                      - phase
+                      - plan
+                      - text
+                      - total_bytes
+                      - what
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                   next:
                     description: Next is the next step for the most severe problem.
                       It is empty if there is nothing to do.

@@ -2051,6 +2051,11 @@ spec:
                   description: PoolStatus is the observed state of a pool, and the
                     plan that would bring it to the desired state.
                   properties:
+                    automaticCopies:
+                      description: AutomaticCopies is true if new disks give the pool
+                        more copies without an approval, because its spec leaves them
+                        to the operator.
+                      type: boolean
                     deviceClass:
                       type: string
                     failureDomain:

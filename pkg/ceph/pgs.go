@@ -27,7 +27,9 @@ type PGs struct {
 }
 
 // LookAtPGs queries the manager for the PGs' states. The manager learns of a new map with a short delay.
-func LookAtPGs(ctx context.Context, c Cluster) (PGs, error) {
+func LookAtPGs(ctx context.Context, c interface {
+	Mgr(ctx context.Context, cmd map[string]any, input []byte) ([]byte, error)
+}) (PGs, error) {
 	data, err := c.Mgr(ctx, map[string]any{"prefix": "pg stat"}, nil)
 	if err != nil {
 		return PGs{}, err

@@ -25,6 +25,7 @@ type Summary struct {
 	// Findings holds the verdict in machine-readable form, with stable keys and arguments. It also reports when the pools could have more
 	// copies.
 	Findings []Finding `json:"findings"`
+	Jobs     []Job     `json:"jobs,omitempty"`
 }
 
 // Summarize returns a verdict with its next step.

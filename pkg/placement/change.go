@@ -69,6 +69,12 @@ func (c *Change) MaxBytes() int64 {
 	return c.RawAfter
 }
 
+// GainsNothing reports whether the change makes no more space usable, as far as a plan prints it.
+func (c *Change) GainsNothing() bool {
+	const precision = 0.0001
+	return c.oneGroup && c.UsableAfter-c.UsableBefore < precision && float64(c.CapacityAfter) <= float64(c.CapacityBefore)*(1+precision)
+}
+
 // PlanChange plans the transition between two states of a cluster with the same pools. The upmaps apply to the state after the change. Set
 // them immediately after the change, while `norebalance` is set.
 //

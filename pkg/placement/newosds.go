@@ -180,3 +180,12 @@ func (c Cluster) SpreadsSingleCopy(grown Cluster, p *osdmap.Pool) bool {
 	root, _, ok := c.spreadOf(c.Crush.Rules[id])
 	return ok && countFull(c.osdsByHost(root)) == 1 && countFull(grown.osdsByHost(root)) > 1
 }
+
+// WeightOf returns an OSD's CRUSH weight, or 0 if it is in no bucket.
+func (c Cluster) WeightOf(osd crush.ItemID) crush.Weight {
+	holder := c.Crush.Holder(osd)
+	if holder == nil {
+		return 0
+	}
+	return holder.Weights[slices.Index(holder.Items, osd)]
+}

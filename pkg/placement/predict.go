@@ -28,15 +28,62 @@ func (c Cluster) WithPool(p *osdmap.Pool, r *Raise, pgs uint32) (Cluster, error)
 	}
 	if pgs != p.PGs {
 		each := PGStat{Bytes: int64(c.Stored(p)) / int64(p.Size) / int64(pgs)}
-		changed.PGs, changed.PGPs, changed.Pending, c.PGs = pgs, pgs, pgs, maps.Clone(c.PGs)
+		stats := map[osdmap.PG]PGStat{}
+		maps.Copy(stats, c.PGs)
 		for seed := range pgs {
-			c.PGs[osdmap.PG{Pool: p.ID, Seed: seed}] = each
+			stats[osdmap.PG{Pool: p.ID, Seed: seed}] = each
 		}
+		changed.PGs, changed.PGPs, changed.Pending, c.PGs = pgs, pgs, pgs, stats
 	}
 	m.Pools = slices.Clone(m.Pools)
 	m.Pools[slices.IndexFunc(m.Pools, func(other osdmap.Pool) bool { return other.ID == p.ID })] = changed
 	c.OSDs = &m
 	return c, nil
+}
+
+// BytesTo returns how much Ceph copies when the cluster turns into another one with the same pools, which may have more PGs.
+func (c Cluster) BytesTo(after Cluster) (total storage.Bytes, _ error) {
+	was, err := osdmap.NewMapper(c.OSDs, c.Crush)
+	if err != nil {
+		return 0, err
+	}
+	will, err := osdmap.NewMapper(after.OSDs, after.Crush)
+	if err != nil {
+		return 0, err
+	}
+	stats := after.estimate()
+	for i := range c.OSDs.Pools {
+		p := &c.OSDs.Pools[i]
+		for seed, stat := range stats[p.ID] {
+			from, err := was.Map(p.Parent(uint32(seed)))
+			if err != nil {
+				return 0, err
+			}
+			to, err := will.Map(osdmap.PG{Pool: p.ID, Seed: uint32(seed)})
+			if err != nil {
+				return 0, err
+			}
+			for _, osd := range to.Up {
+				if !slices.Contains(from.Up, osd) {
+					total += storage.Bytes(stat.Bytes / int64(c.OSDs.DataShards(p)))
+				}
+			}
+		}
+	}
+	return total, nil
+}
+
+// WithoutDownOSDs returns the cluster after Ceph has marked the OSDs out that are down.
+func (c Cluster) WithoutDownOSDs() Cluster {
+	m := *c.OSDs
+	m.OSDs = slices.Clone(m.OSDs)
+	for i := range m.OSDs {
+		if !m.OSDs[i].Up {
+			m.OSDs[i].Weight = 0
+		}
+	}
+	c.OSDs = &m
+	return c
 }
 
 // WithReserveLike returns the cluster with the full ratio for its size, if the earlier cluster had the one for its own size.
@@ -51,7 +98,7 @@ func (c Cluster) WithReserveLike(earlier Cluster) Cluster {
 func (c Cluster) wantedFullRatio() float64 {
 	var sizes []storage.Bytes
 	for id, disk := range c.Disks {
-		if host := c.Crush.Holder(id); host != nil && host.Weights[slices.Index(host.Items, id)] > 0 && c.OSDs.OSDs[id].Weight > 0 {
+		if c.WeightOf(id) > 0 && c.OSDs.OSDs[id].Weight > 0 {
 			sizes = append(sizes, storage.Bytes(disk.Size))
 		}
 	}

@@ -204,7 +204,7 @@ func (v plansView) plansWhere(is func(agentapi.PlanReport) bool, limit int) (lis
 }
 
 func (v plansView) OpenPlans(limit int) listOf[planView] {
-	return v.plansWhere(func(p agentapi.PlanReport) bool { return !p.Over }, limit)
+	return v.plansWhere(func(p agentapi.PlanReport) bool { return !p.Over && (!p.Status.IsStage || p.Phase == plan.Proposed) }, limit)
 }
 
 func (v plansView) FinishedPlans() listOf[planView] {

@@ -22,3 +22,14 @@ func (p Phase) Moves() bool { return p == Approved || p == Waiting || p == Runni
 
 // Final reports whether the plan can never run again.
 func (p Phase) Final() bool { return p == Completed || p == Abandoned }
+
+// Stage names what Ceph does with the data during a step. Scripts read the strings.
+type Stage string
+
+// The stages.
+const (
+	AddsCopies  Stage = "adding copies" // the pools have more copies afterwards than ever before
+	MovesCopies Stage = "moving copies"
+	ChangesPGs  Stage = "changing PGs"
+	Balances    Stage = "balancing"
+)

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -120,10 +121,15 @@ type PG struct {
 	ID     string        `json:"pgid"`
 	State  pgstate.State `json:"state"`
 	Acting []int         `json:"acting"`
-	Sum    struct {
-		Degraded int64 `json:"num_objects_degraded"`
-		Reads    int64 `json:"num_read"`
-		Writes   int64 `json:"num_write"`
+	// Reported is the epoch of the OSD map at the PG's last report. Some releases quote it.
+	Reported json.Number `json:"reported_epoch"`
+	Sum      struct {
+		Bytes     int64 `json:"num_bytes"`
+		Objects   int64 `json:"num_objects"`
+		Misplaced int64 `json:"num_objects_misplaced"`
+		Degraded  int64 `json:"num_objects_degraded"`
+		Reads     int64 `json:"num_read"`
+		Writes    int64 `json:"num_write"`
 	} `json:"stat_sum"`
 }
 

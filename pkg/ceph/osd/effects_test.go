@@ -19,7 +19,7 @@ func TestDescribeCancelledSaysWhatIsInEffect(t *testing.T) {
 func TestBothOSDsOfAReplacementRunDuringTheDrain(t *testing.T) {
 	on := func(kind plan.Kind, id plan.DiskID) plan.Step { return plan.Step{Kind: kind, Disks: []plan.DiskID{id}} }
 	p := plan.Plan{Steps: []plan.Step{on(kindMkfs, "new"), on("osd-out", "old"), on(kindDrain, "old"), on("osd-stop", "old")}}
-	for step, want := range [][2]bool{{true, false}, {true, true}, {true, true}, {false, false}, {false, false}} {
+	for step, want := range [][2]bool{{true, false}, {true, true}, {true, true}, {false, true}, {false, false}} {
 		if got := [2]bool{LeavesRunning(p, step, "old"), LeavesRunning(p, step, "new")}; got != want {
 			t.Errorf("step %d: the old and the new OSD may start: %v", step, got)
 		}

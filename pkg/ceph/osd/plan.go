@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -69,31 +70,52 @@ func (d *draft) seal(ctx context.Context) (plan.Plan, error) {
 	return d.Seal(-1) // -1, because Ceph is responsible for redundancy
 }
 
-// NewPlan plans a new OSD on a free disk. If the disk is not free, it returns fault.Precondition with the reason.
-func (n *Node) NewPlan(ctx context.Context, r Request) (plan.Plan, error) {
-	d, err := n.Disks.Find(ctx, r.Disk)
-	if err != nil {
-		return plan.Plan{}, err
-	}
-	if !d.Free() {
-		return plan.Plan{}, fault.New(fault.Precondition, "disk %s (%s) is not free: %s", d.ID, d.Name, d.Why())
-	}
-	p := &draft{node: n, Plan: plan.Plan{Subject: Subject + " on " + string(d.ID), What: "make an OSD of disk " + string(d.ID), After: d.Size}}
-	p.use(d, plan.Take)
-	if r.Replace != nil {
-		p.osds = append(p.osds, *r.Replace)
-		p.What += ", which takes the id of " + name(*r.Replace)
-	}
-	if err := p.planDB(ctx, &r, d, nil); err != nil {
-		return plan.Plan{}, err
-	}
-	if r.Replace != nil {
-		if err := p.planWeight(ctx, &r, 0, d.Size); err != nil {
+// NewPlan plans new OSDs on free disks. If a disk is not free, it returns fault.Precondition with the reason.
+func (n *Node) NewPlan(ctx context.Context, requests ...Request) (plan.Plan, error) {
+	p := &draft{node: n}
+	var names []string
+	for _, r := range requests {
+		d, err := p.take(ctx, r.Disk)
+		if err != nil {
 			return plan.Plan{}, err
 		}
+		if r.DB != nil && len(requests) > 1 {
+			return plan.Plan{}, fault.New(fault.Invalid, "OSDs with a separate DB need a plan each: name one disk")
+		}
+		names, p.After = append(names, string(d.ID)), p.After+d.Size
+		p.What = "make an OSD of disk " + string(d.ID)
+		if err := p.planDB(ctx, &r, d, nil); err != nil {
+			return plan.Plan{}, err
+		}
+		if r.Replace != nil {
+			p.osds = append(p.osds, *r.Replace)
+			p.What += ", which takes the id of " + name(*r.Replace)
+			if err := p.planWeight(ctx, &r, 0, d.Size); err != nil {
+				return plan.Plan{}, err
+			}
+		}
+		p.add(Args{Prepare: &r}, d.ID)
 	}
-	p.add(Args{Prepare: &r}, d.ID)
+	p.Subject = Subject + " on " + strings.Join(names, ",")
+	if len(names) > 1 {
+		p.What = "make OSDs of the disks " + strings.Join(names, ", ")
+	}
 	return p.seal(ctx)
+}
+
+// take records that the plan overwrites a free disk.
+func (d *draft) take(ctx context.Context, id storage.DiskID) (storage.Disk, error) {
+	found, err := d.node.Disks.Find(ctx, id)
+	switch {
+	case err != nil:
+		return found, err
+	case !found.Free():
+		return found, fault.New(fault.Precondition, "disk %s (%s) is not free: %s", found.ID, found.Name, found.Why())
+	case slices.Contains(d.disks, found.ID):
+		return found, fault.New(fault.Invalid, "disk %s is named twice", found.ID)
+	}
+	d.use(found, plan.Take)
+	return found, nil
 }
 
 // AdoptPlan plans to start an OSD that was found on a disk.
@@ -194,7 +216,7 @@ func (n *Node) ReplacePlan(ctx context.Context, id int, token string, successor 
 	if unread != nil || unknown != nil || checkRemovable(m, id) != nil || cmp.Or(successor.Class, old.Class) != old.Class {
 		return p, errors.Join(err, unread, unknown) // the new OSD may not be enough
 	}
-	return n.addFirstPlan(ctx, id, token, successor, reason)
+	return n.AddFirstPlan(ctx, id, token, successor, reason)
 }
 
 // NewDiskPlan plans to give an OSD's data a new disk, whatever the state of the old one. A lost OSD keeps its ID. Otherwise the plan adds
@@ -211,11 +233,11 @@ func (n *Node) NewDiskPlan(ctx context.Context, id int, successor Request) (plan
 	if lost || r.DB != "" && n.checkRoomElsewhere(ctx, id) == nil { // only then can the successor reuse the DB's space
 		return n.RemovePlan(ctx, id, "", &successor, "")
 	}
-	return n.addFirstPlan(ctx, id, "", successor, "")
+	return n.AddFirstPlan(ctx, id, "", successor, "")
 }
 
-// addFirstPlan creates an OSD, and then removes the old one.
-func (n *Node) addFirstPlan(ctx context.Context, id int, token string, successor Request, reason string) (plan.Plan, error) {
+// AddFirstPlan creates an OSD, and then removes the old one.
+func (n *Node) AddFirstPlan(ctx context.Context, id int, token string, successor Request, reason string) (plan.Plan, error) {
 	r, want, err := n.PlanRemoval(ctx, id, false)
 	if err != nil {
 		return plan.Plan{}, err
@@ -225,21 +247,16 @@ func (n *Node) addFirstPlan(ctx context.Context, id int, token string, successor
 		return plan.Plan{}, err
 	}
 	successor.Class = cmp.Or(successor.Class, old.Class) // a pool may be bound to it
-	found, err := n.Disks.Find(ctx, successor.Disk)
+	p := &draft{node: n, osds: []int{id}, Plan: plan.Plan{Subject: fmt.Sprintf("%s %d", Subject, id)}}
+	found, err := p.take(ctx, successor.Disk)
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	if !found.Free() {
-		return plan.Plan{}, fault.New(fault.Precondition, "disk %s (%s) is not free: %s", found.ID, found.Name, found.Why())
-	}
-	p := &draft{node: n, osds: []int{id}, Plan: plan.Plan{
-		Subject: fmt.Sprintf("%s %d", Subject, id), What: fmt.Sprintf("replace %s by a new OSD on %s", name(id), found.ID), After: found.Size,
-	}}
-	p.use(found, plan.Take)
+	p.What, p.After = fmt.Sprintf("replace %s by a new OSD on %s", name(id), found.ID), found.Size
 	if err := p.planDB(ctx, &successor, found, nil); err != nil {
 		return plan.Plan{}, err
 	}
-	if n.Host == "" { // on Kubernetes, the operator gives new OSDs their weights
+	if n.Host == "" && successor.WeightlessIn == "" { // on Kubernetes, the operator gives new OSDs their weights
 		successor.OwnWeight = weightOf(found.Size)
 	}
 	p.add(Args{Prepare: &successor}, found.ID)
@@ -288,16 +305,12 @@ func (n *Node) checkRoomElsewhere(ctx context.Context, id int) error {
 
 // addSuccessor appends the steps that create a removed OSD's replacement. By default, its DB is where the old DB was.
 func (d *draft) addSuccessor(ctx context.Context, old Removal, successor *Request) error {
-	found, err := d.node.Disks.Find(ctx, successor.Disk)
+	found, err := d.take(ctx, successor.Disk)
 	if err != nil {
 		return err
 	}
-	if !found.Free() {
-		return fault.New(fault.Precondition, "disk %s (%s) is not free: %s", found.ID, found.Name, found.Why())
-	}
 	successor.Replace = &old.ID
 	d.What, d.After = fmt.Sprintf("replace the disk of %s by %s", name(old.ID), found.ID), found.Size
-	d.use(found, plan.Take)
 	var freed *DB
 	if old.DB != "" {
 		if freed, err = d.node.dbDevices().dbRequestFor(ctx, old); err != nil {
@@ -314,6 +327,19 @@ func (d *draft) addSuccessor(ctx context.Context, old Removal, successor *Reques
 	return nil
 }
 
+// drainNote starts the note with the forecast.
+const drainNote = "data moves off it first"
+
+// WithoutDrain returns a plan without the figures of its drain, and the index of its first step that removes an OSD. A step that the
+// caller inserts there moves the data.
+func WithoutDrain(p plan.Plan) (_ plan.Plan, at int) {
+	p.Steps = slices.Clone(p.Steps)
+	p.Notes = slices.DeleteFunc(slices.Clone(p.Notes), func(note string) bool { return strings.HasPrefix(note, drainNote) })
+	at = slices.IndexFunc(p.Steps, func(s plan.Step) bool { return s.Kind == kindDrain })
+	p.Steps[at].Sync, p.Steps[at].Forecast = 0, 0
+	return p, at - 1
+}
+
 // forecastTimeout is the timeout for asking the manager how much data an OSD has.
 const forecastTimeout = 10 * time.Second
 
@@ -325,7 +351,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 	// Every OSD stores at least its maps. So 0 means that it is down, or has not reported yet.
 	data := storage.Bytes(statOf(stats, id).DataKB) * storage.KiB
 	if err == nil && data == 0 || isTemporary(err) || limited.Err() != nil && ctx.Err() == nil {
-		d.Notes = append(d.Notes, "data moves off it first; it takes as long as its data takes to be copied")
+		d.Notes = append(d.Notes, drainNote+"; it takes as long as its data takes to be copied")
 		return nil
 	}
 	if err != nil {
@@ -337,7 +363,7 @@ func (d *draft) forecast(ctx context.Context, id int) error {
 			d.Steps[i].Sync, d.Steps[i].Forecast = data, took+int64(2*d.node.settleTime().Seconds()) // the drain and the purge wait
 		}
 	}
-	d.Notes = append(d.Notes, fmt.Sprintf("data moves off it first: %s, about %s", data, plan.Duration(took)))
+	d.Notes = append(d.Notes, fmt.Sprintf("%s: %s, about %s", drainNote, data, plan.Duration(took)))
 	return nil
 }
 

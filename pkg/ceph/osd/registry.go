@@ -177,11 +177,17 @@ func Removes(p plan.Plan) (id int, only bool) {
 	return a.Remove.ID, true
 }
 
-// LeavesRunning reports whether the OSD on a disk must run at a step of a plan: until it is drained, and while data is copied.
+// LeavesRunning reports whether the OSD on a disk must run at a step of a plan: until it is drained, while data is copied, and once
+// the plan has created it.
 func LeavesRunning(p plan.Plan, step int, id plan.DiskID) bool {
 	if step >= len(p.Steps) {
 		return false
 	}
-	drains := func(s plan.Step) bool { return s.Kind == kindDrain && slices.Contains(s.Disks, id) }
+	uses := func(s plan.Step) bool { return slices.Contains(s.Disks, id) }
+	drains := func(s plan.Step) bool { return s.Kind == kindDrain && uses(s) }
+	if slices.ContainsFunc(p.Steps[:step], func(s plan.Step) bool { return s.Kind == kindMkfs && uses(s) }) &&
+		!slices.ContainsFunc(p.Steps[step:], uses) {
+		return true
+	}
 	return slices.Contains([]plan.Kind{"osd-out", kindDrain, kindRefill}, p.Steps[step].Kind) || slices.ContainsFunc(p.Steps[step:], drains)
 }

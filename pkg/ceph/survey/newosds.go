@@ -8,13 +8,15 @@ import (
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
-// NewOSDsKey is the key in the monitors' store that lists, as JSON, the OSDs that wait for their first weight. A supervisor writes it. On
-// Kubernetes it does not exist, because the operator requests the plans for new OSDs itself.
+// NewOSDsKey is the key in the monitors' store that lists, as JSON, the OSDs that wait for their first weight. It exists only on
+// machines, and only until cluster version 6, whose plans name the OSDs.
 const NewOSDsKey = "holdfast/osds-new"
 
 // NewOSDs returns the OSDs that wait for their first weight, and are up and in. It returns none if the caller may not read NewOSDsKey.
@@ -36,4 +38,23 @@ func NewOSDs(ctx context.Context, c ceph.Cluster, p placement.Cluster) ([]placem
 		hosts[osd.ID] = osd.Host
 	}
 	return slices.DeleteFunc(listed, func(osd placement.NewOSD) bool { return osd.Weight == 0 || hosts[osd.ID] != osd.Host }), nil
+}
+
+// WithSizes gives OSDs the weights for their sizes. It returns fault.Unavailable if the manager does not know one yet.
+func WithSizes(ctx context.Context, c ceph.Cluster, osds []placement.NewOSD) ([]placement.NewOSD, error) {
+	if len(osds) == 0 {
+		return nil, nil
+	}
+	sizes, err := commands.OSDDF(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	for at, osd := range osds {
+		i := slices.IndexFunc(sizes, func(u commands.OSDUsage) bool { return u.ID == int(osd.ID) && u.KB > 0 })
+		if i < 0 {
+			return nil, fault.New(fault.Unavailable, "osd.%d has not reported its size yet", osd.ID)
+		}
+		osds[at].Weight = crush.WeightOf(storage.Bytes(sizes[i].KB) * storage.KiB)
+	}
+	return osds, nil
 }

@@ -142,6 +142,9 @@ func printStatus(w io.Writer, s *statusapi.Status, wide bool) {
 
 func printVerdict(w io.Writer, v health.Summary, checks []health.Check) {
 	fmt.Fprintf(w, "  data:    %s\n  writes:  %s\n  spare:   %s\n", v.Data, v.Writes, v.Spare)
+	for _, j := range v.Jobs {
+		fmt.Fprintf(w, "  job:     %s\n", j.Text)
+	}
 	if v.Next != "" {
 		fmt.Fprintf(w, "  do now:  %s\n", v.Next)
 	}

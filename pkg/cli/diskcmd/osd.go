@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
@@ -156,14 +157,14 @@ func withDBSize(r *agentapi.OSDRequest, text string) (err error) {
 }
 
 var osdVerbs = []osdVerb{
-	{use: "prepare DISK", short: "Create an OSD on a free disk", args: 1, class: true,
+	{use: "prepare DISK...", short: "Create OSDs on free disks", args: 1, class: true,
 		long: "DISK is an ID from `holdfast disks list`, a WWN, a serial number or a name in /dev/disk/by-id. It may also be a partition " +
 			"(/dev/disk/by-partlabel/NAME, /dev/disk/by-partuuid/UUID) or a logical volume (/dev/VG/LV). If the disk is not free, " +
 			"the command refuses it and shows all reasons.\n\n" +
 			"With a second or third disk, the pools also get a second or third copy of their data, if that fits. " +
 			"Then the data is balanced. The command waits for both; the coordinators continue if it is interrupted.",
-		example: "holdfast osd prepare WD-1234 --dry-run\nholdfast osd prepare WD-1234\nholdfast osd prepare WD-1234 --db S4EWNX0R --yes",
-		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[0]; return nil }},
+		example: "holdfast osd prepare WD-1234 --dry-run\nholdfast osd prepare WD-1234 WD-5678\nholdfast osd prepare WD-1234 --db S4EWNX0R --yes",
+		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk, r.MoreDisks = args[0], args[1:]; return nil }},
 	{use: "adopt DISK", short: "Start the OSD on a disk that was moved from another machine", args: 1,
 		long: "The disk must come from a machine of the same cluster. The command refuses an OSD of another cluster, and an OSD that this " +
 			"cluster has replaced or removed.",
@@ -172,10 +173,10 @@ var osdVerbs = []osdVerb{
 	{use: "grow ID", short: "Expand an OSD to use all the space on a disk that has grown", args: 1, example: "holdfast osd grow 3 --yes",
 		fill: func(r *agentapi.OSDRequest, args []string) error { return withID(r, args[0]) }},
 	{use: "replace ID DISK", short: "Move an OSD to another disk", args: 2, class: true, wipe: true,
-		long: "The data is moved to other OSDs first, so redundancy is never reduced, and the OSD keeps its number. If the " +
-			"data has no other place, as with a machine's only disk, the new OSD is created first, with a new number. " +
-			"If the other OSDs do not have enough free space, " +
-			"use `holdfast osd prepare` for the new disk and then `holdfast osd remove` for the old OSD; the new OSD then gets a new number. " +
+		long: "The new OSD is created first, with a new number, and the data moves straight to it. The old OSD runs until all data has " +
+			"its copies elsewhere, so redundancy is never reduced.\n\n" +
+			"The OSD keeps its number if its disk is dead, if it has a separate DB, or if the cluster is unhealthy. A working disk's data " +
+			"then moves to the other OSDs first, if they can take it. " +
 			"If the old disk is dead and Ceph has not marked its OSD out yet, the data is copied only once, directly to the new disk.",
 		example: "holdfast osd replace 3 WD-5678 --yes",
 		fill:    func(r *agentapi.OSDRequest, args []string) error { r.Disk = args[1]; return withID(r, args[0]) }},
@@ -188,7 +189,7 @@ const encryptUsage = "encrypt with LUKS2; the monitors store the key (default: l
 	"encrypted; --encrypt=false prevents that)"
 
 func osdChange(v osdVerb) *cobra.Command {
-	var r agentapi.OSDRequest
+	r := agentapi.OSDRequest{Expand: true}
 	var yes bool
 	var token, dbSize string
 	cmd := &cobra.Command{
@@ -228,7 +229,7 @@ func osdChange(v osdVerb) *cobra.Command {
 			"size of the BlueStore DB partition, such as 60GiB (default: 2% of the disk, at least 1GiB)")
 	}
 	if strings.HasPrefix(v.use, "prepare") {
-		r.Expand = true
+		cmd.Args = cobra.MinimumNArgs(1)
 		cmd.Flags().BoolVar(&r.KeepCopies, "keep-copies", false,
 			"do not give the pools the further copy that the disk allows; the disk then adds space")
 	}
@@ -245,6 +246,9 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 	created, err := client.PlanOSD(cmd.Context(), r)
 	if err != nil {
 		return err
+	}
+	if len(created.Plan.Of(plan.Take)) <= len(r.MoreDisks) && r.Do == "prepare" {
+		return fault.New(fault.Unsupported, "the agent is too old for several disks in one plan: upgrade it, or name one disk")
 	}
 	text := func(out io.Writer) {
 		fmt.Fprint(out, plancmd.AddNodeToCommands(created.Plan.Text(), plancmd.RemoteNode(cmd)))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
@@ -146,9 +145,7 @@ func runMove(cmd *cobra.Command, client *agentapi.Client, steps []agentapi.OSDRe
 			return fmt.Errorf("the move is not finished, and continues when you repeat the command: %w", err)
 		}
 	}
-	if err := plancmd.RaisePools(cmd, "", true, nil); errors.Is(err, fault.Precondition) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "note:", err)
-	} else if err != nil {
+	if err := plancmd.RaisePools(cmd, "", true, nil); err != nil {
 		return err
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "no OSD of this machine is in a file any more")

@@ -22,7 +22,8 @@ func JoinCommand() *cobra.Command {
 		Long: "The command asks for a token from `holdfast invite`, or reads it from standard input. It checks the clock, the network and " +
 			"the version of Ceph before it uses the token up. If it is interrupted, repeat it with the same token. From then on, `holdfast up` " +
 			"starts this machine, and the cluster decides whether it runs a monitor.\n\n" +
-			"Without --disk or --osds, the machine stores no data. New OSDs get data only after `holdfast pool raise`.\n\n" +
+			"Without --disk or --osds, the machine stores no data. With them, the cluster then adds the copies that the new machine allows, " +
+			"and balances the data; `holdfast status` shows the progress. It asks first if the only copy would be spread over the machines.\n\n" +
 			"On a reinstalled member whose disks were kept, the command takes back the machine's name and its OSDs. " +
 			"On a stopped member, the command finds the cluster again after the addresses of all machines have changed.",
 		Example: "  holdfast join --disk /dev/disk/by-id/wwn-0x5000c500a1b2c3d4\n  ssh m1 holdfast invite | holdfast join --disk WD-WCC4N1234567",

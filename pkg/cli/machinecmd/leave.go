@@ -32,7 +32,7 @@ func LeaveCommand() *cobra.Command {
 			if cancel {
 				_, err := connect.CallSupervisor(cmd, machineapi.Leave, machineapi.ChangeRequest{Cancel: true})
 				if err == nil {
-					fmt.Fprintf(cmd.ErrOrStderr(), "this machine stays\nnext: `%s status` shows how to move data back to its OSDs\n", console.Self(cmd))
+					fmt.Fprintf(cmd.ErrOrStderr(), "this machine stays\nnext: `%s status` shows the plan that uses its OSDs again\n", console.Self(cmd))
 				}
 				return err
 			}

@@ -222,6 +222,12 @@ func printStarted(w io.Writer, status *statusapi.Status, dir, program string) {
 	}
 	if m := status.Machines; m != nil {
 		fmt.Fprintf(w, "machines: %s\n", m.Summary)
+		for _, j := range status.Verdict.Jobs {
+			fmt.Fprintf(w, "job:     %s\n", j.Text)
+			if j.Phase.Moves() {
+				fmt.Fprintf(w, "         it continues in the background; `%s plan watch %s` waits for its end\n", program, shell.Quote(j.Plan))
+			}
+		}
 		if status.Verdict.Next != "" {
 			fmt.Fprintf(w, "do now:  %s\n", status.Verdict.Next)
 		}

@@ -19,8 +19,8 @@ import (
 // proposalsTimeout limits how long `holdfast status` waits for the coordinator.
 const proposalsTimeout = time.Second
 
-// PrintProposals lists the unfinished plans for new disks, and those that the coordinator has proposed on its own. It prints nothing if the
-// coordinator is unreachable, which the status already reports.
+// PrintProposals lists the plans that the coordinator has proposed on its own. It prints nothing if the coordinator
+// is unreachable, which the status already reports.
 func PrintProposals(ctx context.Context, w io.Writer, status *statusapi.Status) {
 	if status.State != statusapi.StateUp {
 		return
@@ -40,9 +40,6 @@ func PrintProposals(ctx context.Context, w io.Writer, status *statusapi.Status) 
 	defer cancel()
 	list, _ := client.Plans(ctx, false)
 	for _, p := range list {
-		if v, err := planViewOf(p); err == nil && addsDisk(v) && v.Phase != plan.Proposed {
-			fmt.Fprintf(w, "\nnew disk: plan %s is %s: %s\n", v.ID, v.Phase, v.progress())
-		}
 		if p.GetProposedBy() == fsm.Adviser && coordinatorapi.PhaseOf(p) == plan.Proposed {
 			fmt.Fprintf(w, "\nnote: a proposed plan would make more space usable (%s); review it with `holdfast plan show %s`\n",
 				p.GetWhat(), shell.Quote(p.GetId()))

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 )
 
 // RebalanceFlags are the flags of the commands that plan OSD changes.
@@ -75,7 +74,7 @@ func (f *RebalanceFlags) Run(cmd *cobra.Command) error {
 		return err
 	}
 	if len(r.GetChanges()) == 0 && !f.dryRun {
-		expanding := func(v planView) bool { return addsDisk(v) && v.Worker == fsm.Coordinator }
+		expanding := func(v planView) bool { return v.Status.Expands }
 		if earlier, err := followRunning(cmd, true, expanding); err != nil {
 			return err
 		} else if earlier != nil {

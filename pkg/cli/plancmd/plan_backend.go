@@ -3,6 +3,8 @@ package plancmd
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/agentapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 )
 
 // usesCoordinators reports whether plans are managed by coordinators. That is the case if the user chose the coordinators, if they control
@@ -100,10 +103,9 @@ func RunByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 	timeout, _ := cmd.Flags().GetDuration("timeout")
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
-	var phase plan.Phase
-	err = wait.Until(ctx, handoverPollInterval, func() (bool, error) {
-		m, err := client.Plan(ctx, string(p.ID))
-		phase = coordinatorapi.PhaseOf(m)
+	var proposal *v1.Plan
+	err = wait.Until(ctx, handoverPollInterval, func() (_ bool, err error) {
+		proposal, err = client.Plan(ctx, string(p.ID))
 		if errors.Is(err, fault.NotFound) {
 			return false, nil
 		}
@@ -117,6 +119,15 @@ func RunByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 	if err != nil {
 		return err
 	}
+	phase := coordinatorapi.PhaseOf(proposal)
+	if earlier := findRunningTwin(ctx, client, proposal); phase == plan.Proposed && earlier != "" {
+		if err := client.Drop(ctx, string(p.ID)); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: plan %s is already doing that\n", earlier)
+		p.ID = plan.ID(earlier)
+		return followCoordinatorPlan(cmd, client, p)
+	}
 	verb := agentapi.Resume
 	if phase == plan.Proposed {
 		verb = agentapi.Approve
@@ -127,6 +138,19 @@ func RunByCoordinators(cmd *cobra.Command, p plan.Plan, token string) error {
 		}
 	}
 	return followCoordinatorPlan(cmd, client, p)
+}
+
+// findRunningTwin returns the plan of an interrupted command that has only other estimates than a proposal, or "".
+func findRunningTwin(ctx context.Context, client *coordinatorapi.Client, proposal *v1.Plan) string {
+	disks := func(m *v1.Plan) string { return strings.TrimPrefix(m.GetToken(), m.GetId()) }
+	list, _ := client.Plans(ctx, false) // the approval reports the error
+	for _, m := range list {
+		isSame := m.GetSubject() == proposal.GetSubject() && m.GetWhat() == proposal.GetWhat() && disks(m) == disks(proposal)
+		if isSame && m.GetId() != proposal.GetId() && coordinatorapi.PhaseOf(m).Moves() && !m.GetCancelling() {
+			return m.GetId()
+		}
+	}
+	return ""
 }
 
 // followCoordinatorPlan watches a plan that the coordinators manage until it finishes.

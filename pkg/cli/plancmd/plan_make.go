@@ -244,6 +244,7 @@ func planGrow() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("--step %q: %w", step, err)
 			}
+			change.Degraded = m.Degraded(s)
 			_, created, err := s.Grow(change, perSecond)
 			if err != nil {
 				return err

@@ -7,18 +7,17 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/cli/connect"
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 )
 
@@ -31,9 +30,8 @@ func poolRaise() *cobra.Command {
 			"With a second host no host has more than two of the three copies, and with a third host each copy is on its own host. " +
 			"The command plans the change from the pools' current settings to those that the disks allow, and shows how much data Ceph will copy. " +
 			"It never removes copies.\n\n" +
-			"The OSDs of a machine that has joined store no data at first. If they allow more copies, a wider spread, or the recovery of " +
-			"missing copies, the plan without NAME also gives them their CRUSH weights. " +
-			"Otherwise the coordinator proposes a plan for them, which `holdfast status` shows.\n\n" +
+			"`holdfast osd prepare` and `holdfast join` do this themselves. While their plan runs, the command waits for it. If a plan for new " +
+			"OSDs that adds copies is waiting for approval, the command is for that plan.\n\n" +
 			"If OSDs were added and a data pool has fewer than 16 PG copies for each OSD, the plan also raises its number of PGs.\n\n" +
 			"Without NAME, the plan is for all pools with automatic replication: those that `holdfast up` created. Automatic replication is " +
 			"turned off when an administrator sets a pool's size, min_size or nosizechange flag, " +
@@ -54,14 +52,20 @@ func poolRaise() *cobra.Command {
 func RaisePools(cmd *cobra.Command, name string, yes bool, preview *plan.Plan) error {
 	r := &v1.PlanPoolRequest{Name: name, Raise: true, DryRun: !yes}
 	earlier, err := followRunning(cmd, yes, func(v planView) bool {
-		return v.Subject == pools.SubjectCopies || addsDisk(v) && v.Phase == plan.Running
+		return v.Subject == pools.SubjectCopies || v.Status.Expands
 	})
 	if err != nil {
 		return err
 	}
-	m, err := PlanPool(cmd, r)
-	if earlier != nil && r.Name == "" && errors.Is(err, fault.Precondition) { // the earlier plan has done all that is possible
-		return console.Emit(cmd, earlier, nil, func(w io.Writer) { fmt.Fprintln(w, err) })
+	var m *v1.Plan
+	if name == "" {
+		m, err = findRaisingOffer(cmd)
+	}
+	if m == nil && err == nil {
+		m, err = PlanPool(cmd, r)
+	}
+	if name == "" && errors.Is(err, fault.Precondition) { // earlier plans have done all that is possible
+		return console.Emit(cmd, cmp.Or(earlier, &planView{Phase: plan.Completed}), nil, func(w io.Writer) { fmt.Fprintln(w, err) })
 	}
 	if err != nil {
 		return err
@@ -87,8 +91,25 @@ func RaisePools(cmd *cobra.Command, name string, yes bool, preview *plan.Plan) e
 	return console.Unconfirmed(cmd)
 }
 
-// addsDisk reports whether a plan creates an OSD on a new disk, and so may end with an expansion.
-func addsDisk(v planView) bool { return strings.HasPrefix(v.Subject, osd.Subject+" on ") }
+// findRaisingOffer returns a proposal for new OSDs that gives pools more copies or a wider spread, or nil.
+func findRaisingOffer(cmd *cobra.Command) (found *v1.Plan, err error) {
+	err = connect.WithCoordinators(cmd, func(ctx context.Context, c *coordinatorapi.Client) error {
+		list, err := c.Plans(ctx, false)
+		for _, m := range list {
+			if v, _ := planViewOf(m); v.Phase != plan.Proposed || !v.Status.Expands || m.GetNode() != "" {
+				continue
+			}
+			if m, err = c.Plan(ctx, m.GetId()); err != nil {
+				return err
+			}
+			if v, _ := planViewOf(m); v.Plan != nil && expansion.ConsentOf(*v.Plan).Raises {
+				found = m
+			}
+		}
+		return err
+	})
+	return found, err
+}
 
 // followRunning waits for the running plans that do a command's work, and returns the last one, or nil if none runs. The status keeps
 // proposing `pool raise` until such a plan has raised min_size. Without wait, a running plan is only mentioned.

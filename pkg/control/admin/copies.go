@@ -71,7 +71,7 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 		}
 	}
 	if o.Propose != nil {
-		if found.Raises, found.Err = possibleRaises(ctx, c, maps, s); len(found.Raises) > 0 {
+		if found.Raises, found.Err = possibleRaises(ctx, c, maps, s, o.ListsNewOSDs != nil && o.ListsNewOSDs()); len(found.Raises) > 0 {
 			found.Raises = o.Propose(ctx, found.Raises)
 		}
 	}
@@ -98,15 +98,21 @@ func (o *Observer) copies(ctx context.Context, c ceph.Cluster, s Snapshot) Copie
 
 // possibleRaises returns the pools that could have more copies, including those on new OSDs. It assumes PGs of equal size, because only the
 // manager knows each PG's size, and the manager may be down.
-func possibleRaises(ctx context.Context, c ceph.Cluster, maps placement.Cluster, s Snapshot) ([]placement.Raise, error) {
-	// An observer with fewer caps than the administrator relies on the list of another machine. Without weightless OSDs, the
-	// result does not depend on the list.
-	if err := publishNewOSDs(ctx, c, maps, s.Usage); err != nil && !errors.Is(err, fault.Denied) && len(maps.Weightless()) > 0 {
-		return nil, err
-	}
-	fresh, err := survey.NewOSDs(ctx, c, maps)
-	if err != nil {
-		return nil, err
+func possibleRaises(ctx context.Context, c ceph.Cluster, maps placement.Cluster, s Snapshot, listsNewOSDs bool) ([]placement.Raise, error) {
+	var fresh []placement.NewOSD
+	ids, err := NewOSDs(ctx, c) // it also records the OSDs in use
+	if listsNewOSDs {
+		if err == nil {
+			err = publishNewOSDs(ctx, c, maps, ids, s.Usage)
+		}
+		// An observer with fewer caps than the administrator relies on the list of another machine. Without weightless OSDs, the
+		// result does not depend on the list.
+		if err != nil && !errors.Is(err, fault.Denied) && len(maps.Weightless()) > 0 {
+			return nil, err
+		}
+		if fresh, err = survey.NewOSDs(ctx, c, maps); err != nil {
+			return nil, err
+		}
 	}
 	maps.PGs = map[osdmap.PG]placement.PGStat{}
 	for _, pool := range s.Pools {

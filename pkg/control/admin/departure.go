@@ -48,12 +48,13 @@ func hostsIn(tree commands.Tree) map[int]string {
 type Departure struct {
 	OSDs []int // the host's OSDs
 
-	weighted  []int // those that still attract data
-	changes   []poolChange
-	overHosts map[string]int // the number of copies of each pool that will have one copy per host
-	shards    map[string]int // the number of data shards of each pool
-	hosts     map[int]string // the host of each OSD
-	blocker   string         // why the data must not move now
+	weighted     []int // those that still attract data
+	changes      []poolChange
+	overHosts    map[string]int // the number of copies of each pool that will have one copy per host
+	shards       map[string]int // the number of data shards of each pool
+	hosts        map[int]string // the host of each OSD
+	blocker      string         // why the data must not move now
+	usesTwoHosts bool           // pools may keep three copies on two hosts
 }
 
 type poolChange struct {
@@ -67,10 +68,12 @@ func (d Departure) Reductions() (list []string) {
 	pools := map[string][]string{}
 	for _, c := range d.changes {
 		text := fmt.Sprintf("%d copies on different %s instead of %d", c.to.Size, c.to.Spread, c.from.Size)
-		switch c.to.Size {
-		case 1:
+		switch {
+		case c.to.Size == 1:
 			text = fmt.Sprintf("a single copy instead of %d", c.from.Size)
-		case c.from.Size:
+		case c.to.Spread == placement.OverTwoHosts:
+			text = "two of their three copies on one machine"
+		case c.to.Size == c.from.Size:
 			text = "all copies on one machine"
 		}
 		if c.to.Size > 1 && c.to.MinSize == 1 && c.from.MinSize > 1 {
@@ -108,9 +111,13 @@ func maxFillAfterDeparture(sizes []storage.Bytes) float64 {
 	return ratiosFor(placement.RawCapacity(sizes, copies)).NearFull - 0.05
 }
 
-// PlanDeparture returns fault.Precondition if the other hosts cannot store the data.
-func PlanDeparture(ctx context.Context, c ceph.Cluster, host string) (Departure, error) {
-	d, remaining, err := planDeparture(ctx, c, host)
+// twoHostsDomain is the layouts' name of placement.OverTwoHosts. It needs cluster version 6.
+const twoHostsDomain = "two-hosts"
+
+// PlanDeparture returns fault.Precondition if the other hosts cannot store the data. With usesTwoHosts, two hosts keep three copies if
+// they have the OSDs and the space, as they would get them by `holdfast pool raise`.
+func PlanDeparture(ctx context.Context, c ceph.Cluster, host string, usesTwoHosts bool) (Departure, error) {
+	d, remaining, err := planDeparture(ctx, c, host, usesTwoHosts)
 	if err != nil || len(d.weighted) == 0 {
 		return d, err
 	}
@@ -125,7 +132,37 @@ func PlanDeparture(ctx context.Context, c ceph.Cluster, host string) (Departure,
 	if err != nil {
 		return d, fmt.Errorf("list the pools: %w", err)
 	}
-	return d, d.checkSpace(usage, pools, remaining)
+	err = d.checkSpace(usage, pools, remaining)
+	if strings.Contains(d.Layouts(), twoHostsDomain) && (err != nil || !d.fitsOnTwoHosts(usage, pools, remaining)) {
+		return PlanDeparture(ctx, c, host, false)
+	}
+	return d, err
+}
+
+// fitsOnTwoHosts assumes the worst placement: a host with several OSDs gets two copies of everything, in equal parts on its OSDs if it
+// has only two.
+func (d Departure) fitsOnTwoHosts(usage []commands.OSDUsage, pools []ceph.PoolInfo, remaining []int) bool {
+	var oneCopy storage.Bytes
+	for _, p := range pools {
+		oneCopy += p.Stored
+	}
+	var sizes []storage.Bytes
+	byHost := map[string][]storage.Bytes{}
+	for _, u := range usage {
+		if size := storage.Bytes(u.KB) * storage.KiB; slices.Contains(remaining, u.ID) {
+			sizes, byHost[d.hosts[u.ID]] = append(sizes, size), append(byHost[d.hosts[u.ID]], size)
+		}
+	}
+	for _, osds := range byHost {
+		var room storage.Bytes
+		for _, size := range osds {
+			room += min(oneCopy, storage.Bytes(maxFillAfterDeparture(sizes)*float64(size)))
+		}
+		if room < oneCopy*storage.Bytes(min(2, len(osds))) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkSpace returns fault.Precondition if the remaining OSDs are too small together, or if their hosts are too unequal.
@@ -180,7 +217,8 @@ func (d Departure) checkSpace(usage []commands.OSDUsage, pools []ceph.PoolInfo, 
 }
 
 // planDeparture also returns the OSDs that will store the data.
-func planDeparture(ctx context.Context, c ceph.Cluster, host string) (d Departure, remaining []int, err error) {
+func planDeparture(ctx context.Context, c ceph.Cluster, host string, usesTwoHosts bool) (d Departure, remaining []int, err error) {
+	d.usesTwoHosts = usesTwoHosts
 	tree, err := commands.OSDTree(ctx, c)
 	if err != nil {
 		return d, nil, fmt.Errorf("list the OSDs: %w", err)
@@ -205,7 +243,7 @@ func planDeparture(ctx context.Context, c ceph.Cluster, host string) (d Departur
 		return d, remaining, nil
 	}
 	if len(remaining) == 0 {
-		return d, nil, fault.New(fault.Precondition, "no other machine has an OSD that accepts data: add one, and run `holdfast pool raise`")
+		return d, nil, fault.New(fault.Precondition, "no other machine has an OSD that accepts data: add a disk to one first")
 	}
 	d.hosts, d.overHosts, d.shards = hosts, map[string]int{}, map[string]int{}
 	if err = d.planPools(ctx, c, len(others), len(remaining)); err == nil && d.blocker == "" {
@@ -257,97 +295,13 @@ func (d *Departure) planPools(ctx context.Context, c ceph.Cluster, hosts, osds i
 		}
 		change := poolChange{pool: p, from: placement.Copies{Size: p.Size, MinSize: p.MinSize}, domain: "osd"}
 		change.to = placement.CopiesFor([]int{min(p.Size, osds)})
-		if hosts > 1 {
+		if hosts == 2 && d.usesTwoHosts && p.Size == 3 && osds >= p.Size {
+			change.to.Spread, change.domain = placement.OverTwoHosts, twoHostsDomain
+		} else if hosts > 1 {
 			change.to, change.domain = placement.CopiesFor([]int{min(p.Size, hosts)}), "host"
 			change.to.Spread, d.overHosts[p.Name] = placement.OverHosts, change.to.Size
 		}
 		d.changes = append(d.changes, change)
 	}
 	return nil
-}
-
-// apply can be interrupted and repeated, because the pool does not fit before the last command that it needs.
-func (p poolChange) apply(ctx context.Context, c commands.Conn) error {
-	note := func(value string) error {
-		if p.pool.Application == "" {
-			return nil
-		}
-		return commands.PoolSetApplicationKey(ctx, c, p.pool.Name, p.pool.Application, osdmap.CopiesKey, value)
-	}
-	if err := note(placement.Note(p.to, p.from)); err != nil { // the pool keeps following the hardware
-		return err
-	}
-	if err := spreadOver(ctx, c, p.pool.Name, p.domain); err != nil {
-		return err
-	}
-	if err := commands.PoolSetSize(ctx, c, p.pool.Name, p.to.Size); err != nil {
-		return err
-	}
-	if err := commands.PoolSet(ctx, c, p.pool.Name, "min_size", strconv.Itoa(p.to.MinSize)); err != nil {
-		return err
-	}
-	return note(placement.Note(p.to, p.to))
-}
-
-// Evacuate moves all data off a host, whose OSDs keep serving it meanwhile. It returns what it waits for, or "" once Ceph confirms that
-// the OSDs are not needed. The parameter layouts is the result of Departure.Layouts that the user has confirmed.
-func Evacuate(ctx context.Context, c ceph.Cluster, host, layouts string) (waits string, err error) {
-	d, _, err := planDeparture(ctx, c, host)
-	if err != nil {
-		return "", err
-	}
-	if len(d.weighted) > 0 {
-		if d.blocker != "" {
-			return d.blocker, nil
-		}
-		if !d.isConfirmed(layouts) {
-			return "the cluster has changed, so the pools would get other copies than you confirmed: run `holdfast leave --cancel` there, " +
-				"and then `holdfast leave` to review this", nil
-		}
-		status, err := commands.GetStatus(ctx, c)
-		if err != nil {
-			return "", err
-		}
-		if !status.PGMap.All(pgstate.State.Serving) || status.PGMap.Count(pgstate.State.Copying) > 0 {
-			return "waiting for Ceph to finish its recovery", nil
-		}
-	}
-	for _, change := range d.changes {
-		if err := change.apply(ctx, c); err != nil {
-			return "", fmt.Errorf("reduce the copies of pool %s: %w", change.pool.Name, err)
-		}
-	}
-	for _, id := range d.weighted {
-		if err := commands.OSDSetWeight(ctx, c, id, 0); err != nil {
-			return "", fmt.Errorf("take the weight of osd.%d away: %w", id, err)
-		}
-	}
-	return whyNotEmpty(ctx, c, d.OSDs, len(d.weighted) > 0), nil
-}
-
-// whyNotEmpty returns "" if Ceph confirms that no data needs the OSDs. Ceph's response is out of date if their weights have just changed.
-func whyNotEmpty(ctx context.Context, c commands.Conn, osds []int, reweighted bool) string {
-	for _, id := range osds {
-		switch safe, err := commands.OSDSafeToDestroy(ctx, c, id); {
-		case err != nil:
-			return fmt.Sprintf("Ceph cannot confirm that osd.%d is empty: %v", id, err)
-		case !safe.Given || reweighted:
-			return fmt.Sprintf("osd.%d still has data", id)
-		}
-	}
-	return ""
-}
-
-// UndoEvacuation makes a host's emptied OSDs count as new, so that a plan gives them their weights again.
-func UndoEvacuation(ctx context.Context, c commands.Conn, host string) error {
-	hosts, err := OSDHosts(ctx, c)
-	if err != nil {
-		return err
-	}
-	placed := map[int]string{}
-	if err := loadJSON(ctx, c, placedKey, &placed); err != nil {
-		return err
-	}
-	maps.DeleteFunc(placed, func(id int, _ string) bool { return hosts[id] == host })
-	return storeJSON(ctx, c, placedKey, placed)
 }

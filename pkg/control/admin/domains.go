@@ -22,7 +22,7 @@ func FailureDomains() []string { return crush.DefaultTypes() }
 // Wider reports whether a bucket of type a can contain buckets of type b. It is false if either is not a default type.
 func Wider(a, b string) bool { return crush.DefaultTypes().Wider(a, b) }
 
-func isInternal(pool string) bool { return pool == config.PoolRecords || placement.OfManager(pool) }
+func IsInternal(pool string) bool { return pool == config.PoolRecords || placement.OfManager(pool) }
 
 // SpreadInternalPools gives the records pool and the manager's pools the widest failure domain of the other pools, if there are enough
 // buckets of that type. Otherwise the loss of a zone could stop volumes whose own pools survive it. These internal pools return to a
@@ -43,10 +43,10 @@ func SpreadInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.
 	}
 	tree := hierarchyOf(dump)
 	domains := append(widerThanHosts(slices.DeleteFunc(slices.Clone(known), func(p *coordinatorv1.Pool) bool {
-		return isInternal(p.GetName())
+		return IsInternal(p.GetName())
 	})), "host")
 	for _, p := range known {
-		if !isInternal(p.GetName()) || !hasOwnRule(p) || storage.Bytes(p.GetStoredBytes()) > maxStored {
+		if !IsInternal(p.GetName()) || !hasOwnRule(p) || storage.Bytes(p.GetStoredBytes()) > maxStored {
 			continue
 		}
 		if err := spreadInternalPool(ctx, c, p, domains, tree.usable); err != nil {

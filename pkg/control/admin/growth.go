@@ -52,10 +52,9 @@ func NewOSDs(ctx context.Context, c commands.Conn) (ids []int, err error) {
 }
 
 // publishNewOSDs stores the new OSDs, with weights for their sizes, under survey.NewOSDsKey. It omits an OSD whose size is unknown.
-func publishNewOSDs(ctx context.Context, c commands.Conn, now placement.Cluster, usage map[int]survey.Usage) error {
-	ids, err := NewOSDs(ctx, c)
-	if err != nil || usage == nil {
-		return err
+func publishNewOSDs(ctx context.Context, c commands.Conn, now placement.Cluster, ids []int, usage map[int]survey.Usage) error {
+	if usage == nil {
+		return nil
 	}
 	var stored, list []placement.NewOSD
 	for _, osd := range now.Weightless() {
@@ -79,7 +78,7 @@ func publishNewOSDs(ctx context.Context, c commands.Conn, now placement.Cluster,
 	return storeJSON(ctx, c, survey.NewOSDsKey, list)
 }
 
-// OfferNewOSDs lets the next plan use the new OSDs among the given ones. It returns false if the manager does not know all their sizes yet.
+// OfferNewOSDs stores survey.NewOSDsKey at once. It returns false if the manager does not know the sizes of the given OSDs yet.
 func OfferNewOSDs(ctx context.Context, c ceph.Cluster, ids []int) (bool, error) {
 	sizes, err := commands.OSDDF(ctx, c)
 	usage := map[int]survey.Usage{}
@@ -91,7 +90,10 @@ func OfferNewOSDs(ctx context.Context, c ceph.Cluster, ids []int) (bool, error) 
 	}
 	now, err := survey.ReadMaps(ctx, c)
 	if err == nil {
-		err = publishNewOSDs(ctx, c, now, usage)
+		ids, err = NewOSDs(ctx, c)
+	}
+	if err == nil {
+		err = publishNewOSDs(ctx, c, now, ids, usage)
 	}
 	return err == nil, err
 }
@@ -146,7 +148,7 @@ func RaiseInternalPools(ctx context.Context, c ceph.Cluster, maxStored storage.B
 		return fmt.Errorf("list the pools: %w", err)
 	}
 	for _, pool := range known {
-		if !isInternal(pool.Name) || pool.Stored > maxStored {
+		if !IsInternal(pool.Name) || pool.Stored > maxStored {
 			continue
 		}
 		p, err := planPool(ctx, c, &coordinatorv1.PlanPoolRequest{Name: pool.Name, Raise: true})

@@ -112,7 +112,7 @@ func EnsureRecordsPool(ctx context.Context, c ceph.Cluster) error {
 	if err != nil {
 		return fmt.Errorf("list the pools: %w", err)
 	}
-	if slices.ContainsFunc(known, func(p ceph.PoolInfo) bool { return !isInternal(p.Name) }) { // a take-over; its pools have the OSDs' PGs
+	if slices.ContainsFunc(known, func(p ceph.PoolInfo) bool { return !IsInternal(p.Name) }) { // a take-over; its pools have the OSDs' PGs
 		policy.MaxPGs = minRecordsPGs
 	}
 	if err := ensurePlannedPool(ctx, c, config.PoolRecords, policy); err != nil {

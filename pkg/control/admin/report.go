@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
@@ -56,6 +57,12 @@ type Report struct {
 // Report evaluates the cluster's health. The overall health is never better than the worst check, and never HEALTH_OK while the verdict is
 // unknown.
 func (e Evidence) Report() Report {
+	if e.Snapshot.Stale() {
+		e.Snapshot.Jobs = nil
+	}
+	if len(e.Snapshot.Jobs) > 0 { // the advice could repeat or undo their work
+		e.Snapshot.Copies.Raises = nil
+	}
 	causes := 0 // of silent monitors, too
 	for causes < len(e.Causes) && e.Causes[causes].Code == string(codes.HostFull) {
 		causes++
@@ -64,6 +71,7 @@ func (e Evidence) Report() Report {
 	facts := e.facts(checks)
 	verdict := health.Of(facts)
 	checks = slices.DeleteFunc(checks, func(c health.Check) bool { return e.Maintenance.explains(e.Snapshot, c) })
+	checks = slices.DeleteFunc(checks, e.Snapshot.isCausedByJob)
 	checks = slices.Concat(checks, e.verdictChecks(verdict), e.sharedNodeChecks(), e.Effects)
 	verdict = withoutAbsentHosts(verdict, facts.OSDs, e.Absent)
 	if e.Client {
@@ -77,7 +85,11 @@ func (e Evidence) Report() Report {
 	if next == "" && verdict.Raise != nil {
 		next = verdict.Raise.Command
 	}
+	for _, j := range e.Snapshot.Jobs {
+		next = cmp.Or(next, j.Command)
+	}
 	r.Verdict = health.Summarize(verdict, next)
+	r.Verdict.Jobs = e.Snapshot.Jobs
 	return r
 }
 
@@ -238,6 +250,9 @@ func (s Snapshot) whyNoRecovery() string {
 	}
 	const stopped = "Ceph finds no OSD for the missing copies; "
 	const remedy = "bring back any missing OSD, add a disk to a host that has lost one, or add a host"
+	if i := slices.IndexFunc(s.Jobs, func(j health.Job) bool { return j.Phase == plan.Proposed }); i >= 0 && !mayReturn {
+		return s.Jobs[i].Command // the new OSDs may be the only place for the copies
+	}
 	switch {
 	case s.UpOSDs() < needed:
 		return fmt.Sprintf(

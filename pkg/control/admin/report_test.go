@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
@@ -76,5 +77,25 @@ func TestAClusterWhoseOSDsHaveNeverStartedIsNotHealthy(t *testing.T) {
 	e.Snapshot.OSDMap.OSDs[0].Up = 1
 	if got := e.Report(); got.Health != health.OK {
 		t.Errorf("with one OSD up: %+v", got)
+	}
+}
+
+func TestOnlyTheCopiesThatAJobAddsAreNoFault(t *testing.T) {
+	adding := health.Job{Phase: plan.Running, Stage: plan.AddsCopies}
+	for name, test := range map[string]struct {
+		job  health.Job
+		up   int
+		want bool
+	}{
+		"copies are added":         {adding, 1, true},
+		"an OSD is down meanwhile": {adding, 0, false},
+		"the job waits":            {health.Job{Phase: plan.Running, Stage: plan.AddsCopies, Waits: "no data is moving"}, 1, false},
+		"lost copies are restored": {health.Job{Phase: plan.Running, Stage: plan.MovesCopies}, 1, false},
+	} {
+		s := Snapshot{Jobs: []health.Job{test.job}}
+		s.OSDMap.OSDs = []commands.OSD{{In: 1, Up: test.up, UpFrom: 1}}
+		if got := s.isCausedByJob(health.Check{Ceph: "PG_DEGRADED"}); got != test.want {
+			t.Errorf("%s: %t", name, got)
+		}
 	}
 }

@@ -35,15 +35,18 @@ type Snapshot struct {
 	// Disks maps an OSD to its physical disk. It only contains OSDs that share their disk with another OSD.
 	Disks  map[int]string
 	Copies Copies
+	// Jobs is set by the service, from the coordinators' plans.
+	Jobs []health.Job
 }
 
 // Observer takes snapshots of one cluster, and reuses costly results while the OSD map stays the same. The zero value is ready to use.
 type Observer struct {
 	// OwnDisks, unless nil, provides Snapshot.OSDDisks for the OSDs that the caller can inspect. The other OSDs report their disks.
 	OwnDisks func(osds []commands.OSD) map[int][]string
-	// Propose selects the pools for which the verdict proposes more copies. If Propose is nil, the verdict proposes none. Otherwise
-	// the observer also lists the new OSDs for the coordinators (survey.NewOSDsKey), whose plans give them their weights.
+	// Propose selects the pools for which the verdict proposes more copies. If Propose is nil, the verdict proposes none.
 	Propose func(ctx context.Context, possible []placement.Raise) []placement.Raise
+	// ListsNewOSDs, which may be nil, reports whether the coordinators still need survey.NewOSDsKey.
+	ListsNewOSDs func() bool
 
 	mu       sync.Mutex
 	last     Snapshot

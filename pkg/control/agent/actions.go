@@ -40,7 +40,11 @@ func (a *Agent) act(ctx context.Context, action agentapi.Action) (agentapi.Actio
 		if a.OSDs == nil {
 			return agentapi.ActionResult{}, agentapi.ErrNoCluster
 		}
-		p, err = a.OSDs.Plan(ctx, agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt, Expand: true})
+		r := agentapi.OSDRequest{Do: "prepare", Disk: string(action.Disks[0]), Encrypt: a.Encrypt, Expand: true}
+		for _, more := range action.Disks[1:] {
+			r.MoreDisks = append(r.MoreDisks, string(more))
+		}
+		p, err = a.OSDs.Plan(ctx, r)
 	case agentapi.PlanNewDisk:
 		p, err = a.hardware.planNewDisk(ctx, action.OSD, action.Disks[0])
 	case agentapi.PlanFormat:
@@ -115,7 +119,7 @@ func (h *hardware) planStackChange(ctx context.Context, action agentapi.Action) 
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	change := layout.Change{Add: disks, Connected: true}
+	change := layout.Change{Add: disks, Connected: true, Degraded: h.Observed().degraded(s.Name)}
 	if action.Verb == agentapi.PlanReplace {
 		if len(disks) != 1 || !slices.ContainsFunc(s.Layout.Disks, func(d layout.Disk) bool { return d.ID == action.Old }) {
 			return plan.Plan{}, fault.New(fault.Invalid,

@@ -70,5 +70,5 @@ func (h *hardware) planNewDisk(ctx context.Context, id int, next storage.DiskID)
 	if err != nil || i < 0 {
 		return plan.Plan{}, cmp.Or(err, fault.New(fault.NotFound, "osd.%d is not known on a disk of %s: try again in a minute", id, h.Node))
 	}
-	return h.OSDs.Plan(ctx, agentapi.OSDRequest{Do: agentapi.NewDisk, ID: id, Disk: string(next), Encrypt: known[i].Encrypt})
+	return h.OSDs.Plan(ctx, agentapi.OSDRequest{Do: agentapi.NewDisk, ID: id, Disk: string(next), Encrypt: known[i].Encrypt, Expand: true})
 }

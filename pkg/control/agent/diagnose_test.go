@@ -320,3 +320,14 @@ func get(t *testing.T, url string) string {
 	}
 	return string(text)
 }
+
+func TestTheRepairOfADegradedStackSurvivesNoFailure(t *testing.T) {
+	s, _ := made(t, "media")
+	attached := []storage.Disk{{ID: "new", Size: 8 * storage.GiB}}
+	for missing, survives := range []int{1, 0} {
+		p, ok, err := agent.Replacement(s, "D1", attached, missing)
+		if err != nil || !ok || p.Redundancy != survives || strings.Contains(p.Text(), "loss of 1 disk") != (survives == 1) {
+			t.Errorf("%d members are missing: %v, %v\n%s", missing, ok, err, p.Text())
+		}
+	}
+}

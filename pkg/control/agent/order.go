@@ -26,6 +26,7 @@ type Order struct {
 	// Plan is the proposed plan. An approval may include it too.
 	Plan  *plan.Plan
 	Token string // the token by which the user confirms the affected disks
+	Done  int    // for Resume: the number of steps that the coordinators know to be verified
 }
 
 // Take executes an order. It returns fault.Aborted if the order's term is older than the newest term that this node has seen. All other
@@ -92,7 +93,7 @@ func (a *Agent) executeOrder(ctx context.Context, o *Order) error {
 	case agentapi.Cancel:
 		return a.Ledger.Ask(o.ID, journal.WishCancel)
 	case agentapi.Resume:
-		return a.resume(e)
+		return a.resume(e, o.Done)
 	case agentapi.Abandon:
 		return a.abandon(ctx, e, o.Token)
 	default:
@@ -101,14 +102,14 @@ func (a *Agent) executeOrder(ctx context.Context, o *Order) error {
 }
 
 // resume lets a plan continue. If the plan has stopped, resume also records in the journal that it should run again.
-func (a *Agent) resume(e ledger.Entry) error {
+func (a *Agent) resume(e ledger.Entry, done int) error {
 	if err := a.Ledger.Resume(e.Plan.ID); err != nil {
 		return err
 	}
 	if e.Status.Phase == plan.Running || e.Status.Phase == plan.Waiting {
 		return nil
 	}
-	return a.Ledger.Again(e.Plan.ID, a.Now())
+	return a.Ledger.Again(e.Plan.ID, a.Now(), done)
 }
 
 // abandon stops the plan if it is running, and then abandons it permanently.

@@ -47,12 +47,13 @@ func closer(a, b, old storage.Bytes) bool {
 
 // Replacement plans to replace a stack's disk with the free disk that is closest in size and can hold its slices. The old disk stays in
 // service while it is copied. Replacement returns false if the disk does not belong to the stack, or if no free disk fits. It is a pure
-// function.
-func Replacement(s stack.Stack, disk storage.DiskID, disks []storage.Disk) (plan.Plan, bool, error) {
+// function. The last argument is layout.Change.Degraded.
+func Replacement(s stack.Stack, disk storage.DiskID, disks []storage.Disk, degraded ...int) (plan.Plan, bool, error) {
 	var id plan.DiskID
 	var size storage.Bytes
 	for _, d := range s.Disks {
-		if slices.ContainsFunc(disks, func(x storage.Disk) bool { return x.ID == disk && isNameOf(x, string(d.ID)) }) {
+		isIt := func(x storage.Disk) bool { return x.ID == disk && isNameOf(x, string(d.ID)) }
+		if storage.DiskID(d.ID) == disk || slices.ContainsFunc(disks, isIt) {
 			id, size = d.ID, d.Size
 		}
 	}
@@ -67,6 +68,7 @@ func Replacement(s stack.Stack, disk storage.DiskID, disks []storage.Disk) (plan
 	}
 	_, p, err := s.Grow(layout.Change{
 		Connected: true, Replace: []layout.Replacement{{Old: string(id), New: layout.Disk{ID: string(best.ID), Size: best.Size}}},
+		Degraded: degraded,
 	}, copyRate)
 	return p, err == nil, err
 }
@@ -96,21 +98,9 @@ func (a *Agent) Propose(s Sight) {
 	}
 	for _, name := range s.stackNames() {
 		for _, disk := range s.failing() {
-			err := a.Ledger.OfStack(name, func(now stack.Stack) error {
-				disks, err := a.compatibleDisks(now, s.Inventory.Disks)
-				if err != nil {
-					return err
-				}
-				p, ok, err := Replacement(now, disk, disks)
-				if err != nil || !ok {
-					return err
-				}
-				return a.offer(p)
-			})
-			if a.isNewError("replacement of "+string(disk)+" in "+name, err) {
-				a.Log.Warn("cannot propose a replacement", logging.KeyDisk, disk, logging.KeyName, name, logging.KeyError, err)
-			}
+			a.proposeReplacement(s, name, disk, a.offer)
 		}
+		a.proposeRepair(s, name)
 		err := a.Ledger.OfStack(name, func(now stack.Stack) error {
 			p, ok, err := Enlargement(now, s.Inventory.Disks)
 			if err != nil {
@@ -121,7 +111,7 @@ func (a *Agent) Propose(s Sight) {
 				if err := a.withdraw(subject, stack.KindDiskGrow, a.Offered); err != nil {
 					return err
 				}
-				a.setGrowthProposal(subject, "")
+				a.setProposal(subject, "")
 				return nil
 			}
 			return a.offerGrowth(p)
@@ -130,6 +120,51 @@ func (a *Agent) Propose(s Sight) {
 			a.Log.Warn("cannot expand the stack to use the added space on its disks", logging.KeyName, name, logging.KeyError, err)
 		}
 	}
+}
+
+func (a *Agent) proposeReplacement(s Sight, name string, disk storage.DiskID, offer func(plan.Plan) error) {
+	err := a.Ledger.OfStack(name, func(now stack.Stack) error {
+		disks, err := a.compatibleDisks(now, s.Inventory.Disks)
+		if err != nil {
+			return err
+		}
+		p, ok, err := Replacement(now, disk, disks, s.degraded(name)...)
+		if err != nil || !ok {
+			return err
+		}
+		return offer(p)
+	})
+	if a.isNewError("replacement of "+string(disk)+" in "+name, err) {
+		a.Log.Warn("cannot propose a replacement", logging.KeyDisk, disk, logging.KeyName, name, logging.KeyError, err)
+	}
+}
+
+// proposeRepair proposes a replacement for the disk without which a stack runs degraded, and withdraws it when the disk is back.
+func (a *Agent) proposeRepair(s Sight, name string) {
+	missing := slices.DeleteFunc(slices.Clone(s.Missing), func(m Missing) bool { return m.Stack != name })
+	isDown := slices.ContainsFunc(s.Arrays, func(array ArraySight) bool { return array.Stack == name && !array.Runs })
+	var current plan.ID
+	if len(missing) == 1 && !isDown && slices.Max(s.degraded(name)) > 0 {
+		a.proposeReplacement(s, name, missing[0].Disk, func(p plan.Plan) error {
+			current = p.ID
+			return a.offer(p)
+		})
+	}
+	if before := a.setProposal("repair of "+name, current); before != "" && before != current {
+		if err := journal.Withdraw(a.Ledger.Dir, before); err != nil {
+			a.Log.Warn("cannot withdraw a proposal", logging.KeyPlan, before, logging.KeyError, err)
+		}
+	}
+}
+
+// degraded returns the value of layout.Change.Degraded for a stack.
+func (s Sight) degraded(name string) (missing []int) {
+	for _, a := range s.Arrays {
+		if a.Stack == name {
+			missing = append(missing, a.Array.Degraded)
+		}
+	}
+	return missing
 }
 
 // compatibleDisks omits the free disks whose sectors are too large for a stack's content.
@@ -178,21 +213,22 @@ func (a *Agent) offerGrowth(p plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	a.setGrowthProposal(p.Subject, p.ID)
+	a.setProposal(p.Subject, p.ID)
 	return a.offer(p)
 }
 
-// setGrowthProposal records a subject's current growth proposal, or "" for none, and marks the previous proposal as outdated. An outdated
+// setProposal records the current proposal on a subject, or "" for none. It returns the previous one, which is outdated. An outdated
 // proposal becomes current again if it is offered again, as when a temporarily missing disk returns.
-func (a *Agent) setGrowthProposal(subject string, now plan.ID) {
+func (a *Agent) setProposal(subject string, now plan.ID) (before plan.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if before := a.growths[subject]; before != "" && before != now {
+	if before = a.growths[subject]; before != "" && before != now {
 		a.outdated = append(a.outdated, before)
 		delete(a.proposed, before)
 	}
 	a.outdated = slices.DeleteFunc(a.outdated, func(id plan.ID) bool { return id == now })
 	a.growths[subject] = now
+	return before
 }
 
 // Outdated returns this agent's obsolete or superseded proposals, including proposals that were passed to the coordinators.

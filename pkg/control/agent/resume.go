@@ -64,7 +64,7 @@ func (a *Agent) retryFailedPlans(t *retrySchedule, i disk.Inventory, named map[s
 func (a *Agent) retryPlan(e ledger.Entry) error {
 	a.orders.Lock()
 	defer a.orders.Unlock()
-	if err := a.resume(e); err != nil {
+	if err := a.resume(e, 0); err != nil {
 		return fmt.Errorf("resume plan %s: %w", e.Plan.ID, err)
 	}
 	a.set(func() { delete(a.refused, e.Plan.ID) })

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -25,6 +26,9 @@ import (
 // expansionAuthor proposes and approves the stages of expansions.
 const expansionAuthor = "expansion"
 
+// quietWait is how long Ceph may peer and report between two stages before that counts as a delay.
+const quietWait = 15 * time.Second
+
 // Expansions runs the steps of kind expansion.Kind. A step proposes one stage after the other, and the Worker runs them as plans.
 // Everything that a step needs is in the log, so the next leader continues it.
 type Expansions struct {
@@ -37,7 +41,7 @@ type Expansions struct {
 
 // NewStep implements executor.Make.
 func (x *Expansions) NewStep(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
-	step := &expandStep{Expansions: x, report: report}
+	step := &expandStep{Expansions: x, args: s.Args, report: report}
 	if err := json.Unmarshal(s.Args, &step.consent); err != nil {
 		return nil, fault.New(fault.Invalid, "decode the step that expands the pools: %w", err)
 	}
@@ -47,7 +51,9 @@ func (x *Expansions) NewStep(s plan.Step, report func(executor.Progress)) (execu
 type expandStep struct {
 	*Expansions
 
+	args    json.RawMessage
 	consent expansion.Consent
+	pace    pace
 	report  func(executor.Progress)
 	started time.Time // by the log's clock
 }
@@ -73,6 +79,10 @@ func (s *expandStep) Do(ctx context.Context) error {
 		return err
 	}
 	var retryAt time.Time
+	if s.consent.IsUrgent { // the manager must first report the recovery that the new OSD has started
+		retryAt = time.Now().Add(quietWait)
+	}
+	waitsSince := time.Now()
 	var cause string // why no stage could start
 	return wait.Until(ctx, recheckInterval/2, func() (bool, error) {
 		s.planning.Lock()
@@ -80,7 +90,8 @@ func (s *expandStep) Do(ctx context.Context) error {
 		var now expansionState
 		s.Log.View(func(state *fsm.State) { now = s.read(state) })
 		if now.failure != nil || now.isBlocked {
-			s.report(now.progress)
+			waitsSince = time.Now()
+			s.report(s.pace.apply(now.progress, time.Now()))
 			return false, now.failure
 		}
 		if start := time.Now(); start.After(retryAt) {
@@ -89,22 +100,29 @@ func (s *expandStep) Do(ctx context.Context) error {
 				return isComplete, err
 			}
 			cause = ""
+			if errors.Is(err, fault.Busy) {
+				waitsSince = time.Time{}
+			}
 			if err != nil { // planning takes seconds in a large cluster
 				cause, retryAt = err.Error(), time.Now().Add(min(10*time.Since(start), maxReplanBackoff))
 			}
 		}
-		now.progress.Held = cause
-		s.report(now.progress)
+		now.progress.Held = ""
+		if cause != "" && time.Since(waitsSince) > quietWait {
+			now.progress.Held = cause
+		}
+		s.report(s.pace.apply(now.progress, time.Now()))
 		return false, nil
 	})
 }
 
 // expansionState is what a step reads from the log.
 type expansionState struct {
-	request   expansion.Request
-	progress  executor.Progress
-	isBlocked bool // no stage may start now
-	failure   error
+	request     expansion.Request
+	progress    executor.Progress
+	isBlocked   bool // no stage may start now
+	isBalancing bool // the last stage runs
+	failure     error
 }
 
 func (s *expandStep) read(state *fsm.State) (now expansionState) {
@@ -113,18 +131,18 @@ func (s *expandStep) read(state *fsm.State) (now expansionState) {
 		specs[name] = slices.Clone(p.Spec)
 	}
 	now.request = expansion.Request{
-		Policies: func(name string) []byte { return specs[name] }, Backfills: cmp.Or(state.Throttle.Backfills, defaultBackfills),
+		Own: s.consent, Policies: func(name string) []byte { return specs[name] },
+		Backfills: cmp.Or(state.Throttle.Backfills, defaultBackfills),
 	}
 	var since, lastEnded time.Time
 	for _, e := range sortedPlans(state) {
-		var c expansion.Consent
-		if !isExpanding(e) || json.Unmarshal(e.Plan.Steps[len(e.Plan.Steps)-1].Args, &c) != nil {
+		if !isExpanding(e) {
 			continue
 		}
 		if isRunnable(e) {
-			now.request.Approved = append(now.request.Approved, c)
+			now.request.Approved = append(now.request.Approved, expansion.ConsentOf(e.Plan))
 		}
-		if c == s.consent {
+		if bytes.Equal(e.Plan.Steps[e.Status().Step].Args, s.args) {
 			since, now.isBlocked = e.Approval.At, !isRunnable(e)
 		}
 	}
@@ -142,9 +160,10 @@ func (s *expandStep) read(state *fsm.State) (now expansionState) {
 		}
 		s.readPlan(e, &now)
 	}
-	// The step is complete only when the last PG is clean.
-	now.progress.Total = max(now.progress.Total, s.consent.Bytes)
-	now.progress.Done = min(now.progress.Done, now.progress.Total/100*99)
+	if !now.isBalancing && !now.request.IsBalanced { // the later stages are not planned yet
+		now.progress.Total = max(now.progress.Total, s.consent.Bytes)
+	}
+	now.progress.Done = min(now.progress.Done, now.progress.Total/100*99) // the step is complete only when the last PG is clean
 	return now
 }
 
@@ -161,7 +180,8 @@ func (s *expandStep) readPlan(e *fsm.Entry, now *expansionState) {
 		now.isBlocked, now.progress.Held = true, fmt.Sprintf("plan %s is paused: %s", id, e.Pause.Why)
 	case e.Held() && isOwn:
 		at := e.Status().Progress
-		now.isBlocked, now.progress.Mark, now.progress.Rate, now.progress.Held = true, string(id), at.Rate, at.Held
+		now.isBlocked, now.isBalancing = true, e.Subject() == rebalance.Subject
+		now.progress.Mark, now.progress.Stage, now.progress.Held = string(id), at.Stage, at.Held
 	case e.Held() && conflictsWithStages(e):
 		now.isBlocked, now.progress.Held = true, fmt.Sprintf("plan %s is %s: %s", id, e.Phase, e.Plan.What)
 	}
@@ -224,7 +244,7 @@ func isStage(e *fsm.Entry) bool {
 
 // isExpanding reports whether an unfinished plan has reached its expansion.
 func isExpanding(e *fsm.Entry) bool {
-	return e.Held() && expansion.Includes(e.Plan) && e.Worker() == fsm.Coordinator
+	return e.Held() && e.Worker() == fsm.Coordinator && expansion.IsStep(e.Plan.Steps[e.Status().Step])
 }
 
 // stageCommands passes a user's pause, cancellation or abandonment of the expansions on to their stages.

@@ -11,10 +11,15 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 )
 
 // expanding is a cluster whose expansion has two stages of three steps each: one more copy, and the balancing. A step takes a minute.
@@ -48,7 +53,8 @@ func (x *expanding) next(_ context.Context, r expansion.Request) (s expansion.St
 // add approves the expansion for a disk.
 func (x *expanding) add(disk string, moreCopies int) plan.ID {
 	x.t.Helper()
-	p, err := expansion.Extend(propose(x.t, "osd on "+disk, `1`, 0), disk, pools.Outlook{MoreCopies: moreCopies})
+	p, err := expansion.Extend(propose(x.t, "osd on "+disk, `1`, 0), 0, expansion.Consent{OSDs: []string{disk}},
+		pools.Outlook{MoreCopies: moreCopies})
 	if err != nil {
 		x.t.Fatal(err)
 	}
@@ -156,5 +162,50 @@ func TestAStageBeyondTheConsentWaitsForAnApproval(t *testing.T) {
 		})
 		x.do(t, &fsm.Approve{Plan: stage.ID, Token: stage.Token()})
 		x.expectAfter(10*time.Minute, id, plan.Completed, bothStages)
+	})
+}
+
+func TestThePaceOfAnExpansionIgnoresItsDelays(t *testing.T) {
+	var m pace
+	at := func(seconds int, done storage.Bytes, held string) executor.Progress {
+		return m.apply(executor.Progress{Done: done, Total: 1000, Held: held}, time.Unix(int64(seconds), 0))
+	}
+	at(0, 0, "")
+	if p := at(50, 100, ""); p.Rate != 2 || p.Left != 450+settleSeconds {
+		t.Errorf("at first: %+v", p)
+	}
+	if p := at(200, 100, ""); p.Held == "" || p.Rate != 0 || p.Left != 0 {
+		t.Errorf("while nothing moves: %+v", p)
+	}
+	at(5000, 100, "paused")
+	if p := at(5010, 200, ""); p.Held != "" || p.Rate != 10 {
+		t.Errorf("after a pause: %+v", p)
+	}
+}
+
+func TestTheStatusShowsAnExpansionWithoutItsStages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newExpanding(t)
+		id := x.add("D1", 1)
+		jobs := func() (jobs []health.Job) {
+			x.View(func(s *fsm.State) {
+				var list []*coordinatorv1.Plan
+				for _, e := range s.Plans {
+					m, _ := planMessage(s, e, false)
+					list = append(list, m)
+				}
+				jobs = coordinatorapi.JobsOf(list, func(args ...string) string { return strings.Join(args, " ") })
+			})
+			return jobs
+		}
+		time.Sleep(30 * time.Second)
+		if got := jobs(); len(got) != 1 || got[0].Plan != string(id) || !got[0].Runs() || got[0].Command != "" {
+			t.Errorf("while it runs: %+v", got)
+		}
+		x.do(t, &fsm.Cancel{Plan: id})
+		time.Sleep(10 * time.Second)
+		if got := jobs(); len(got) != 1 || got[0].Runs() || got[0].Command != "plan resume "+string(id) {
+			t.Errorf("when it is cancelled: %+v", got)
+		}
 	})
 }

@@ -27,6 +27,8 @@ var (
 	descMembers = metrics.Describe("holdfast_raft_members", "Members in the Raft configuration.")
 	descPlans   = metrics.Describe("holdfast_plans", "Plans by phase.", "state")
 	descLeft    = metrics.Describe("holdfast_plan_left_bytes", "Bytes that a running plan still has to copy.", "plan", "subject")
+	descBytes   = metrics.Describe("holdfast_plan_bytes", "Bytes that a running plan copies in total.", "plan")
+	descRate    = metrics.Describe("holdfast_plan_rate_bytes_per_second", "The speed of a running plan, and its stage.", "plan", "stage")
 	descUsable  = metrics.Describe("holdfast_cluster_usable_ratio",
 		"Fraction of the raw capacity that is usable before the fullest OSD becomes full, as of the last check.")
 	descBound = metrics.Describe("holdfast_cluster_usable_bound_ratio",
@@ -96,7 +98,14 @@ func (s *Server) collectPlans(v metrics.Values) {
 	for _, e := range list {
 		id := string(e.plan.ID)
 		f, ok := executor.ForecastOf(e.plan, e.records)
-		v.Set(descLeft, float64(f.Left), id, e.subject)
+		at := executor.StatusOf(e.plan, e.records)
+		done, total := at.Bytes(e.plan)
+		v.Set(descLeft, float64(total-done), id, e.subject)
+		v.Set(descBytes, float64(total), id)
+		v.Set(descRate, float64(at.Progress.Rate), id, string(at.Progress.Stage))
+		if !ok && at.Progress.Left > 0 {
+			v.Set(metrics.PlanForecast, float64(at.Forecast), id, "likely")
+		}
 		if ok {
 			v.Set(metrics.PlanForecast, float64(f.Low), id, "low")
 			v.Set(metrics.PlanForecast, float64(f.Likely), id, "likely")

@@ -38,8 +38,8 @@ func (s *Server) ProposePlan(ctx context.Context, r *coordinatorv1.ProposePlanRe
 	node := r.GetNode()
 	if identity := caller(ctx); identity.Role == pki.Agent {
 		own := p.Steps
-		if expansion.Includes(p) && osd.Makes(p) {
-			own = own[:len(own)-1]
+		if osd.Makes(p) || osd.Purges(p) {
+			own = slices.DeleteFunc(slices.Clone(own), expansion.IsStep)
 		}
 		if node != identity.Name || slices.ContainsFunc(own, func(step plan.Step) bool { return step.Executor == fsm.Coordinator }) {
 			return nil, fault.New(fault.Denied, "%s may only propose plans for the disks of its own node, %s", identity, identity.Name)
@@ -247,7 +247,7 @@ func (s *Server) changedPlans(ctx context.Context, id plan.ID, sent map[plan.ID]
 // noteOn explains why an unfinished plan does not move, or returns "".
 func noteOn(state *fsm.State, e *fsm.Entry) string {
 	if e.Phase == plan.Cancelled && isExpanding(e) {
-		return fmt.Sprintf("the OSD runs, and Ceph finishes the copies that it has begun: to continue, run `holdfast plan resume %[1]s`; "+
+		return fmt.Sprintf("the OSDs run, and Ceph finishes the copies that it has begun: to continue, run `holdfast plan resume %[1]s`; "+
 			"to leave the data where it is, run `holdfast plan abandon %[1]s`", shell.Quote(string(e.Plan.ID)))
 	}
 	if e.Phase == plan.Cancelled && !e.Over() {
@@ -271,7 +271,8 @@ func noteOn(state *fsm.State, e *fsm.Entry) string {
 // planMessage converts a plan to its API message. A plan that was not proposed needs no state.
 func planMessage(state *fsm.State, e *fsm.Entry, whole bool) (*coordinatorv1.Plan, error) {
 	at := e.Status()
-	at.Note = noteOn(state, e)
+	at.Note, at.Expands, at.IsStage = noteOn(state, e), expansion.Includes(e.Plan), isStage(e)
+	at.Done, at.Total = at.Bytes(e.Plan)
 	if e.Over() {
 		at.Forecast, at.Progress.Rate = 0, 0
 	} else {

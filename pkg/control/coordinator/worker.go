@@ -16,8 +16,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
-	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
-	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 )
 
 // Worker runs the coordinator's own steps. It is only active on the leader.
@@ -26,6 +24,8 @@ type Worker struct {
 	Registry executor.Registry
 	// Trouble returns the reason why no further step may start now, or "". If Trouble is nil, steps may always start.
 	Trouble func(context.Context) (string, error)
+	// PoolTrouble is Trouble for plans that change pools. It ignores missing copies, which such plans cause and repair.
+	PoolTrouble func(context.Context) (string, error)
 	// Replanner is nil if this coordinator does not compute plans.
 	Replanner Replanner
 	Logger    *slog.Logger
@@ -259,58 +259,6 @@ func (w *Worker) finishCancellations(ctx context.Context) error {
 	return nil
 }
 
-// guard pauses the coordinator's plans while the cluster is unhealthy or the plans are stuck. Afterwards, it resumes the plans that it
-// paused. A plan that starts to use new OSDs ignores the cluster's health, because it is the remedy for missing copies and for full OSDs.
-// So does an expansion, whose waves check the health themselves.
-func (w *Worker) guard(ctx context.Context) error {
-	pauses, remedies := map[plan.ID]*fsm.Pause{}, map[plan.ID]bool{}
-	w.Log.View(func(s *fsm.State) {
-		for id, e := range s.Plans {
-			if e.Held() && e.Worker() == fsm.Coordinator && e.Phase != plan.Stopped && e.Phase != plan.Cancelled &&
-				(e.Pause == nil || e.Pause.By == fsm.Coordinator) {
-				pauses[id], remedies[id] = e.Pause, pools.Grows(e.Plan) || expansion.Includes(e.Plan) || isStage(e)
-			}
-		}
-	})
-	if len(pauses) == 0 {
-		return nil
-	}
-	problem := ""
-	if w.Trouble != nil {
-		var err error
-		if problem, err = w.Trouble(ctx); err != nil {
-			problem = "cannot read the cluster's health: " + err.Error()
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(pauses)) {
-		problem := problem
-		if remedies[id] {
-			problem = ""
-		}
-		if b := guardCommand(id, pauses[id], w.lastCheck(id).why, problem); b != nil {
-			if _, err := w.apply(ctx, b); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// guardCommand returns the command that pauses or resumes a plan, or nil if none is needed. It does not update an existing pause just
-// because the problem's description has changed. The description contains object counts, which change constantly.
-func guardCommand(id plan.ID, pause *fsm.Pause, stuck, problem string) fsm.Body {
-	switch {
-	case stuck != "" && (pause == nil || pause.Why != stuck):
-		return &fsm.PausePlan{Plan: id, Why: stuck}
-	case stuck == "" && problem != "" && pause == nil:
-		return &fsm.PausePlan{Plan: id, Why: problem}
-	case stuck == "" && problem == "" && pause != nil:
-		return &fsm.Resume{Plan: id, PausedBy: fsm.Coordinator}
-	default:
-		return nil
-	}
-}
-
 func (w *Worker) apply(ctx context.Context, b fsm.Body) (fsm.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
@@ -324,7 +272,7 @@ func (w *Worker) apply(ctx context.Context, b fsm.Body) (fsm.Answer, error) {
 // run runs the coordinator's steps of a plan, starting at the current one.
 func (w *Worker) run(ctx context.Context, work fsm.Work) error {
 	j := &logJournal{worker: w, ctx: ctx, work: work}
-	e := executor.Executor{Registry: w.Registry, Now: time.Now, Paused: j.shouldStop}
+	e := executor.Executor{Registry: w.Registry, Now: time.Now, Paused: j.shouldStop, ProgressInterval: 2 * recheckInterval}
 	err := e.Run(ctx, work.Plan, j)
 	if errors.Is(err, executor.ErrPaused) {
 		return nil

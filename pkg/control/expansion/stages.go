@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
-	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
@@ -27,6 +27,7 @@ type Stage struct {
 
 // Request holds what the coordinators know about the running expansions.
 type Request struct {
+	Own       Consent // that of the asking step
 	Approved  []Consent
 	Policies  func(name string) []byte
 	Backfills int
@@ -41,82 +42,99 @@ type Planner struct {
 }
 
 // Next returns the next stage. It returns fault.Unavailable with the cause if the expansion must wait.
-func (p Planner) Next(ctx context.Context, r Request) (Stage, error) {
+func (p Planner) Next(ctx context.Context, r Request) (s Stage, _ error) {
 	c, err := p.Balance.Cluster()
 	if err != nil {
-		return Stage{}, err
+		return s, err
 	}
-	fresh, err := weightless(ctx, c, r.Approved)
+	left, err := readRemaining(ctx, c, r)
 	if err != nil {
-		return Stage{}, err
+		return s, err
 	}
-	var s Stage
-	if slices.ContainsFunc(r.Approved, func(c Consent) bool { return !c.KeepsPools }) {
-		if s.Plan, s.State, err = p.Pools.PlanRaiseWith(ctx, fresh, r.Policies); err == nil {
+	if left.down != "" && (!r.Own.IsUrgent || len(left.weights) > 0 || left.isNewDown) {
+		return s, fault.New(fault.Unavailable, "%s is down: the plan continues when it runs again, or when Ceph has marked it out", left.down)
+	}
+	if left.down == "" && !left.drains && slices.ContainsFunc(r.Approved, func(c Consent) bool { return !c.KeepsPools }) {
+		g := pools.Growth{OSDs: left.weights}
+		for _, c := range r.Approved {
+			g.Pools, g.IsUrgent = append(g.Pools, c.Pools...), g.IsUrgent || c.IsUrgent
+		}
+		if s.Plan, s.State, err = p.Pools.PlanRaiseWith(ctx, g, r.Policies); err == nil {
 			s.MoreCopies, err = pools.MoreCopies(s.Plan, s.State)
 		}
 		if !errors.As(err, new(pools.NothingToRaiseError)) {
 			return s, err
 		}
 	}
-	if err := checkClean(ctx, c, len(fresh) > 0); err != nil || r.IsBalanced && len(fresh) == 0 {
+	isDegraded, err := checkClean(ctx, c, len(left.weights) > 0 || r.Own.IsUrgent)
+	if err != nil || len(left.weights) == 0 && (r.IsBalanced || isDegraded || left.down != "") {
 		return Stage{}, err
 	}
-	if s.Plan, s.State, err = p.Balance.PlanWith(ctx, fresh, r.Backfills); errors.Is(err, rebalance.ErrNothing) {
+	if s.Plan, s.State, err = p.Balance.PlanWith(ctx, left.weights, r.Backfills); errors.Is(err, rebalance.ErrNothing) {
 		return Stage{}, nil
 	}
 	return s, err
 }
 
-// weightless returns the approved OSDs that have no CRUSH weight yet, with the weights for their sizes.
-func weightless(ctx context.Context, c ceph.Cluster, approved []Consent) (fresh []placement.NewOSD, _ error) {
+// remaining is the work on the CRUSH map that the approved plans have left.
+type remaining struct {
+	weights   []placement.NewOSD // the new OSDs with the weights for their sizes, and then the old ones with 0
+	drains    bool
+	down      string // an OSD that is down and in
+	isNewDown bool   // one of those is a new one
+}
+
+// readRemaining puts replacements first, because the pools must not count on OSDs that are about to leave.
+func readRemaining(ctx context.Context, c ceph.Cluster, r Request) (left remaining, _ error) {
 	dump, err := commands.OSDDump(ctx, c)
 	if err != nil {
-		return nil, err
-	}
-	var ids []crush.ItemID
-	for _, osd := range dump.OSDs {
-		if !slices.ContainsFunc(approved, func(c Consent) bool { return c.OSD == osd.UUID }) {
-			continue
-		}
-		if osd.Up == 0 || osd.In == 0 {
-			return nil, fault.New(fault.Unavailable, "the new osd.%d is down or out: see `holdfast status`", osd.ID)
-		}
-		ids = append(ids, crush.ItemID(osd.ID))
+		return left, err
 	}
 	now, err := survey.ReadMaps(ctx, c)
 	if err != nil {
-		return nil, err
+		return left, err
 	}
-	sizes, err := commands.OSDDF(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	for _, osd := range now.Weightless() {
-		if !slices.Contains(ids, osd.ID) {
-			continue
+	var drained []placement.NewOSD
+	uuids := map[crush.ItemID]string{}
+	for _, osd := range dump.OSDs {
+		id := crush.ItemID(osd.ID)
+		uuids[id] = osd.UUID
+		if osd.In == 0 && slices.Contains(r.Own.OSDs, osd.UUID) {
+			return left, fault.New(fault.Precondition, "the new osd.%d is out: see `holdfast status`, then resume or abandon the plan", id)
 		}
-		i := slices.IndexFunc(sizes, func(u commands.OSDUsage) bool { return u.ID == int(osd.ID) && u.KB > 0 })
-		if i < 0 {
-			return nil, fault.New(fault.Unavailable, "osd.%d has not reported its size yet", osd.ID)
+		if osd.Missing() {
+			left.down, left.isNewDown = fmt.Sprintf("osd.%d", id), left.isNewDown || r.adds(osd.UUID, false)
 		}
-		osd.Weight = crush.WeightOf(storage.Bytes(sizes[i].KB) * storage.KiB)
-		fresh = append(fresh, osd)
+		if now.WeightOf(id) > 0 && slices.ContainsFunc(r.Approved, func(c Consent) bool { return slices.Contains(c.Drains, osd.UUID) }) {
+			drained, left.drains = append(drained, placement.NewOSD{ID: id}), true
+		}
 	}
-	return fresh, nil
+	fresh := slices.DeleteFunc(now.Weightless(), func(osd placement.NewOSD) bool { return !r.adds(uuids[osd.ID], left.drains) })
+	left.weights, err = survey.WithSizes(ctx, c, fresh)
+	left.weights = append(left.weights, drained...)
+	return left, err
 }
 
-// checkClean returns fault.Unavailable unless all data is in its place. Missing copies may need an unused OSD.
-func checkClean(ctx context.Context, c ceph.Cluster, hasUnusedOSD bool) error {
+// adds reports whether an approved plan, or only a replacement, has an OSD as a new one.
+func (r Request) adds(uuid string, onlyReplacements bool) bool {
+	return slices.ContainsFunc(r.Approved, func(c Consent) bool {
+		return slices.Contains(c.OSDs, uuid) && (!onlyReplacements || len(c.Drains) > 0)
+	})
+}
+
+// checkClean returns fault.Unavailable unless Ceph has put all data that it can into its place, and reports whether copies are missing.
+func checkClean(ctx context.Context, c ceph.Cluster, mayLackCopies bool) (isDegraded bool, _ error) {
 	switch pgs, err := ceph.LookAtPGs(ctx, c); {
 	case err != nil:
-		return err
+		return false, err
 	case pgs.Partial:
-		return fault.New(fault.Unavailable, "not all OSDs have reported their PGs yet")
+		return false, fault.New(fault.Unavailable, "not all OSDs have reported their PGs yet")
+	case mayLackCopies && !pgs.Busy:
+		return pgs.Degraded > 0 || !pgs.Settled(), nil
 	case !pgs.Settled():
-		return fault.New(fault.Unavailable, "some PGs are not clean yet: %s", pgs.Restless)
-	case pgs.Degraded > 0 && !hasUnusedOSD:
-		return fault.New(fault.Unavailable, "%d objects lack a copy: see `holdfast status`", pgs.Degraded)
+		return false, fault.New(fault.Unavailable, "some PGs are not clean yet: %s", pgs.Restless)
+	case pgs.Degraded > 0:
+		return true, fault.New(fault.Unavailable, "%d objects lack a copy: see `holdfast status`", pgs.Degraded)
 	}
-	return nil
+	return false, nil
 }

@@ -58,21 +58,32 @@ func (w world) setStep(p *osdmap.Pool, s Set, other *placement.Raise) (plan.Step
 	case s.To.Size > s.From.Size:
 		step.Sync = stored / storage.Bytes(s.From.Size) * storage.Bytes(s.To.Size-s.From.Size)
 	}
-	step.Sync += movedByPGs(stored, s)
+	moved, err := w.movedByPGs(p, s)
+	if err != nil {
+		return step, s.To, err
+	}
+	step.Sync += moved
 	step.What += "; Ceph copies about " + step.Sync.String()
 	if s.To.MinSize == 1 && s.From.MinSize > 1 {
 		step.Kind = KindMinSizeOne
 		step.What += "; with min_size 1, a write can be acknowledged with a single copy, and is lost if that disk fails"
 	}
-	var err error
 	if step.Args, err = json.Marshal(args); err != nil {
 		return step, s.To, fmt.Errorf("encode step: %w", err)
 	}
 	return step, s.To, nil
 }
 
-// movedByPGs estimates the data that moves when pg_num changes, which is the data in the added or removed PGs.
-func movedByPGs(stored storage.Bytes, s Set) storage.Bytes {
+// movedByPGs estimates the data that moves when pg_num changes. A new PG moves only the copies whose OSDs differ from those of its
+// parent. Where that cannot be mapped yet, the estimate is all data in the added or removed PGs.
+func (w world) movedByPGs(p *osdmap.Pool, s Set) (storage.Bytes, error) {
+	if s.To.PGs > p.PGs && s.To.Size == p.Size && s.To.Rule == w.state(p.Name).Rule && len(w.fresh) == 0 {
+		after, err := w.cluster().WithPool(p, nil, s.To.PGs)
+		if err != nil {
+			return 0, err
+		}
+		return w.cluster().BytesTo(after)
+	}
 	few, many := min(s.From.PGs, s.To.PGs), max(s.From.PGs, s.To.PGs)
-	return storage.Bytes(float64(stored) * float64(many-few) / float64(max(1, many)))
+	return storage.Bytes(float64(w.cluster().Stored(p)) * float64(many-few) / float64(max(1, many))), nil
 }

@@ -28,6 +28,13 @@ func Grows(p plan.Plan) bool {
 	return slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Kind == KindGrow })
 }
 
+// Changes reports whether a plan creates or changes pools.
+func Changes(p plan.Plan) bool {
+	return slices.ContainsFunc(p.Steps, func(s plan.Step) bool {
+		return slices.Contains([]plan.Kind{KindCreate, KindSet, KindMinSizeOne, KindRaise, KindGrow}, s.Kind)
+	})
+}
+
 // growArgs holds the arguments of a KindGrow step.
 type growArgs struct {
 	Pools []Raise            `json:"pools"`
@@ -49,11 +56,11 @@ func (w world) withGrowStep(p plan.Plan) (plan.Plan, error) {
 			return p, fmt.Errorf("decode step: %w", err)
 		}
 		last := r.To
-		r.To.PGs = r.From.PGs
+		r.To.PGs, r.MovesPGs = r.From.PGs, false
 		args.Pools, raised[r.Name], bytes = append(args.Pools, r), true, bytes+r.Copies.Bytes
 		p.Notes = append(p.Notes, "pool "+r.Name+": "+cmp.Or(changes(&r.Copies, r.Set), "gets missing copies back"))
 		if last != r.To {
-			split, _, err := w.setStep(w.pool(r.Name), Set{Name: r.Name, From: r.To, To: last}, nil)
+			split, _, err := w.setStep(w.pool(r.Name), Set{Name: r.Name, From: r.To, To: last, MovesPGs: true}, nil)
 			if err != nil {
 				return p, err
 			}
@@ -189,11 +196,7 @@ func (g *grow) setWeights(ctx context.Context) error {
 		if err != nil || len(left) == 0 {
 			return err
 		}
-		grown, err := w.cluster().WithWeights(left)
-		if err != nil {
-			return err
-		}
-		return w.replaceCrush(ctx, g.cluster, grown.Crush)
+		return SetWeights(ctx, g.cluster, left)
 	})
 	if err != nil {
 		return fmt.Errorf("set the CRUSH weights of the new OSDs: %w", err)

@@ -8,12 +8,12 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
-// meter reports the progress of a step that waits for copies. Ceph counts objects, so the bytes assume that they are equally large.
+// meter reports the progress of a step that waits for copies.
 type meter struct {
 	report  func(executor.Progress)
 	last    executor.Progress
 	started time.Time
-	peak    int64 // the most objects that have lacked a copy
+	peak    storage.Bytes // the most that was not in its place
 }
 
 func newMeter(s plan.Step, report func(executor.Progress)) *meter {
@@ -23,11 +23,23 @@ func newMeter(s plan.Step, report func(executor.Progress)) *meter {
 // heartbeat reports that the step is still running.
 func (m *meter) heartbeat() { m.report(m.last) }
 
-// measure records how many objects lack a copy now.
-func (m *meter) measure(degraded int64) {
-	if m.peak = max(m.peak, degraded); m.peak == 0 {
+// measure records how much data is not in its place now.
+func (m *meter) measure(left storage.Bytes) {
+	if m.peak = max(m.peak, left); m.peak == 0 {
 		return
 	}
-	m.last.Done = storage.Bytes(float64(m.last.Total) * float64(m.peak-degraded) / float64(m.peak))
+	m.last.Done = storage.Bytes(float64(m.last.Total) * float64(m.peak-left) / float64(m.peak))
 	m.last.Rate = storage.Bytes(float64(m.last.Done) / max(1, time.Since(m.started).Seconds()))
+}
+
+// stage returns what Ceph does for the change.
+func (s Set) stage() plan.Stage {
+	switch {
+	case s.To.Size > s.From.Size:
+		return plan.AddsCopies
+	case s.To.PGs != s.From.PGs && s.To.Rule == s.From.Rule:
+		return plan.ChangesPGs
+	default:
+		return plan.MovesCopies
+	}
 }

@@ -1,9 +1,11 @@
 package pools
 
 import (
+	"errors"
 	"math"
 	"testing"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
@@ -50,13 +52,44 @@ func TestOutlookOfANewDisk(t *testing.T) {
 		"a policy names copies":  {1, 0.25, 1, false, `{"size": 1}`, 0, 1.9, 0.125},
 		"other hosts limit it":   {3, 0.25, 1, false, "", 0, 0.95, 0},
 	} {
-		d := NewDisk{Host: "h0", Size: storage.Bytes(k.size * tib), KeepsPools: k.keeps}
+		d := Hardware{Disks: []NewDisk{{Host: "h0", Size: storage.Bytes(k.size * tib)}}, KeepsPools: k.keeps}
 		o, err := Predict(filled(t, k.hosts, storage.Bytes(k.stored*tib)), d, func(string) []byte { return []byte(k.policy) })
 		isNear := func(got storage.Bytes, want float64) bool { return math.Abs(float64(got)/tib-want) < 0.02 }
 		if err != nil || o.MoreCopies != k.moreCopies || !isNear(o.Usable, 0.95) || !isNear(o.NewUsable, k.wantUsable) ||
 			!isNear(o.Bytes, k.wantCopied) || o.IsTooFull != (k.stored == 0.5) || (o.FullestHost > "h0") != (k.hosts > 1) {
 			t.Errorf("%s: %+v, %v", name, o, err)
 		}
+	}
+}
+
+func noPolicy(string) []byte { return nil }
+
+func TestOutlookOfNewMachines(t *testing.T) {
+	two := []NewDisk{{"a", storage.TiB}, {"b", storage.TiB}}
+	o, err := Predict(filled(t, 1, storage.TiB/4), Hardware{Disks: two}, noPolicy)
+	if err != nil || o.NewCopies != 3 || o.Bytes != storage.TiB/2 || o.SpreadsSingleCopy || o.MayFail != 0 {
+		t.Errorf("two machines: %+v, %v", o, err)
+	}
+	o, err = Predict(filled(t, 1, storage.TiB/2), Hardware{Disks: []NewDisk{{"a", storage.TiB / 4}}}, noPolicy)
+	if err != nil || o.Raises || !o.IsTooFull || !o.SpreadsSingleCopy {
+		t.Errorf("a small machine: %+v, %v", o, err)
+	}
+	o, err = Predict(filled(t, 1, storage.TiB/4), Hardware{Disks: two, Growth: Growth{Pools: []string{"other"}}}, noPolicy)
+	if err != nil || o.Raises || !o.SpreadsSingleCopy {
+		t.Errorf("a pool whose spec has a size: %+v, %v", o, err)
+	}
+}
+
+func TestOutlookOfAReplacement(t *testing.T) {
+	replace := func(size storage.Bytes) (Outlook, error) {
+		h := Hardware{Disks: []NewDisk{{"h0", size}}, Drains: []crush.ItemID{0}, KeepsPools: true}
+		return Predict(filled(t, 3, storage.TiB/4), h, noPolicy)
+	}
+	if o, err := replace(2 * storage.TiB); err != nil || o.Bytes != storage.TiB/4 || o.MayFail != 2 {
+		t.Errorf("a larger disk: %+v, %v", o, err)
+	}
+	if o, err := replace(storage.TiB / 8); !errors.Is(err, fault.Precondition) {
+		t.Errorf("a disk that is too small: %+v, %v", o, err)
 	}
 }
 

@@ -30,11 +30,14 @@ func (w world) morePGs(name string, policies func(string) []byte) map[string]uin
 	more := map[string]uint32{}
 	for i := range w.osds.Pools {
 		p := &w.osds.Pools[i]
-		if !raiseAppliesTo(p, name) || name == "" && !slices.Contains(dataPools[:], p.Name) {
+		if len(w.only) > 0 || !w.raiseAppliesTo(p, name) || name == "" && !slices.Contains(dataPools[:], p.Name) {
 			continue
 		}
 		has, size, osds := int(p.PGs), max(p.Size, copies), w.target().OSDsOf(p)
 		want := placement.EvenPGs(has, size, osds)
+		if w.splitsFirst {
+			want = placement.EvenPGs(has, size, w.grown.OSDsOf(p))
+		}
 		limit := w.maxPGs(p, policies)
 		for want > has && (shards+(want-has)*size > shardsPerOSD*osds || limit > 0 && want > limit) {
 			want /= 2

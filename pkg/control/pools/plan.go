@@ -36,6 +36,8 @@ type Set struct {
 	From   State             `json:"from"`
 	To     State             `json:"to"`
 	Advice *placement.Advice `json:"advice"`
+	// MovesPGs makes the step last until the new PGs are on their own OSDs, because the data is balanced next.
+	MovesPGs bool `json:"moves_pgs,omitempty"`
 }
 
 // ErrAsWanted means that a pool already matches its policy.

@@ -43,6 +43,9 @@ type world struct {
 	fresh     []placement.NewOSD
 	grown     placement.Cluster
 	halvesPGs bool // see Keeper
+
+	only        []string // see Growth.Pools
+	splitsFirst bool     // the PGs are for the OSDs of grown, even if fresh is empty
 }
 
 // withNewOSDs returns the world in which the new OSDs count as available. It adds them only if a pool gains from them, because otherwise
@@ -56,24 +59,33 @@ func (w world) withNewOSDs(ctx context.Context, c ceph.Cluster, policies func(st
 }
 
 // with is withNewOSDs for the given OSDs.
-func (w world) with(fresh []placement.NewOSD, policies func(string) []byte) (world, error) {
-	if len(fresh) == 0 {
-		return w, nil
-	}
-	raises, err := w.cluster().RaisesWith(fresh)
-	if err != nil {
+func (w world) with(fresh []placement.NewOSD, policies func(string) []byte) (_ world, err error) {
+	if w.grown, err = w.cluster().WithWeights(fresh); err != nil || len(fresh) == 0 {
 		return w, err
 	}
-	for _, r := range raises {
-		if named, err := Named(r.Pool, r.Class, policies); err != nil {
-			return w, err
-		} else if !named {
-			w.fresh = fresh
-			w.grown, err = w.cluster().WithWeights(fresh)
-			return w, err
+	gains, err := w.gainsCopies(policies)
+	if gains {
+		w.fresh = fresh
+	}
+	return w, err
+}
+
+// gainsCopies reports whether grown gives any pool more copies, a wider spread, or its missing copies.
+func (w world) gainsCopies(policies func(string) []byte) (bool, error) {
+	for i := range w.osds.Pools {
+		p := &w.osds.Pools[i]
+		if !w.raiseAppliesTo(p, "") {
+			continue
+		}
+		r, err := w.cluster().RaiseInto(w.grown, p)
+		if err != nil {
+			return false, err
+		}
+		if named, err := w.hasFixedCopies(p, policies); err != nil || r != nil && !named {
+			return err == nil, err
 		}
 	}
-	return w, nil
+	return false, nil
 }
 
 // target returns the cluster for which pools are planned.
@@ -99,6 +111,39 @@ func (w world) replaceCrush(ctx context.Context, c ceph.Cluster, m *crush.Map) e
 		return fmt.Errorf("encode CRUSH map: %w", err)
 	}
 	return ceph.Order(ctx, c, map[string]any{"prefix": "osd setcrushmap", "prior_version": w.osds.CrushEpoch}, binary)
+}
+
+// SetWeights gives OSDs their CRUSH weights, with one new map.
+func SetWeights(ctx context.Context, c ceph.Cluster, osds []placement.NewOSD) error {
+	w, err := read(ctx, c)
+	if err != nil {
+		return err
+	}
+	after, err := w.cluster().WithWeights(osds)
+	if err != nil {
+		return err
+	}
+	return w.replaceCrush(ctx, c, after.Crush)
+}
+
+// SetSpread gives a replicated pool a rule with this spread, which it creates if necessary.
+func SetSpread(ctx context.Context, c ceph.Cluster, pool string, spread placement.Spread) error {
+	w, err := read(ctx, c)
+	if err != nil {
+		return err
+	}
+	p, root := w.pool(pool), w.root(pool, "")
+	if p == nil || root == nil {
+		return fault.New(fault.NotFound, "pool %s or its CRUSH root no longer exists", pool)
+	}
+	after, rule, err := placement.WithSpread(w.crush, root.ID, spread, p.Size)
+	if err == nil && after != w.crush {
+		err = w.replaceCrush(ctx, c, after)
+	}
+	if err != nil {
+		return err
+	}
+	return ceph.Order(ctx, c, option(pool, "crush_rule", rule.Name), nil)
 }
 
 func read(ctx context.Context, c ceph.Cluster) (world, error) {

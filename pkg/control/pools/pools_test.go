@@ -145,6 +145,9 @@ func (f *fakeCeph) set(pool, field, text string) error {
 		if field == "pg_num" && f.sparse {
 			continue
 		}
+		if field == "pgp_num_actual" {
+			field = "pg_placement_num"
+		}
 		was, _ := p[field].(int)
 		p[field] = value
 		if field == "pg_num" {
@@ -359,9 +362,9 @@ func TestCopiesThatAreNotMadeEndAStep(t *testing.T) {
 		if state, err := step.Check(t.Context()); err != nil || state != executor.Begun {
 			t.Errorf("check: %v, %v", state, err)
 		}
-		f.takes = int(2 * stallTimeout / copyPollInterval) // copying takes longer than the stall limit
-		f.mute, f.looks = f.takes, 1                       // no status for equally long, and then one more missing copy
-		f.others = f.takes                                 // other pools are copied first, for equally long
+		f.takes = int(2 * stallTimeout / pgPollInterval) // copying takes longer than the stall limit
+		f.mute, f.looks = f.takes, 1                     // no status for equally long, and then one more missing copy
+		f.others = f.takes                               // other pools are copied first, for equally long
 		if err := errors.Join(step.Do(t.Context()), step.Verify(t.Context())); err != nil {
 			t.Error(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
@@ -66,18 +67,27 @@ func (k *Keeper) planRaise(ctx context.Context, name string, policies func(strin
 	return k.planRaiseOf(ctx, c, w, name, policies)
 }
 
-// PlanRaiseWith plans the copies and PGs of all pools with automatic replication, and uses no OSDs without a weight but the given ones. It
-// returns a NothingToRaiseError if no pool gains anything.
-func (k *Keeper) PlanRaiseWith(
-	ctx context.Context, fresh []placement.NewOSD, policies func(string) []byte,
-) (plan.Plan, json.RawMessage, error) {
+// Growth is the hardware that an expansion starts to use.
+type Growth struct {
+	OSDs []placement.NewOSD // the only OSDs without a weight that the plan may use
+	// Pools, unless it is empty, names the pools whose copies follow the disks. All pools then keep their PGs.
+	Pools []string
+	// IsUrgent postpones more PGs until the OSDs are in use. Otherwise PGs are split first, so that one balancing is enough.
+	IsUrgent bool
+}
+
+// PlanRaiseWith plans the copies and PGs of all pools with automatic replication. It returns a NothingToRaiseError if no pool gains
+// anything.
+func (k *Keeper) PlanRaiseWith(ctx context.Context, g Growth, policies func(string) []byte) (plan.Plan, json.RawMessage, error) {
 	c, w, err := k.read(ctx)
 	if err == nil {
-		w, err = w.with(fresh, policies)
+		w.only = g.Pools
+		w, err = w.with(g.OSDs, policies)
 	}
 	if err != nil {
 		return plan.Plan{}, nil, err
 	}
+	w.splitsFirst = !g.IsUrgent && len(g.OSDs) > 0
 	return k.planRaiseOf(ctx, c, w, "", policies)
 }
 
@@ -88,7 +98,7 @@ func (k *Keeper) planRaiseOf(
 	if k.RaisesPGs {
 		more = w.morePGs(name, policies)
 	}
-	if some, err := needsRaise(now, name); err != nil {
+	if some, err := w.needsRaise(name); err != nil {
 		return p, nil, err
 	} else if some || len(more) > 0 || len(w.fresh) > 0 { // fetch the long PG list only if something changes
 		if err := survey.ReadPGs(ctx, c, &now); err != nil {
@@ -101,7 +111,7 @@ func (k *Keeper) planRaiseOf(
 	for i := range w.osds.Pools {
 		pool := &w.osds.Pools[i]
 		p.Excludes = append(p.Excludes, Subject(pool.Name))
-		if raiseAppliesTo(pool, name) {
+		if w.raiseAppliesTo(pool, name) {
 			if after[pool.Name], err = w.addRaise(&p, pool, more[pool.Name], policies); err != nil {
 				return p, nil, err
 			}
@@ -135,10 +145,10 @@ func (w world) addRaise(to *plan.Plan, p *osdmap.Pool, pgs uint32, policies func
 	want.PGs = max(now.PGs, pgs)
 	var step plan.Step
 	if r == nil {
-		step, _, err = w.setStep(p, Set{Name: p.Name, From: now, To: want}, nil)
+		step, _, err = w.setStep(p, Set{Name: p.Name, From: now, To: want, MovesPGs: true}, nil)
 	} else {
 		want.Size, want.MinSize, want.Rule = r.To.Size, r.To.MinSize, r.Rule
-		step, err = w.raiseStep(p, Set{Name: p.Name, From: now, To: want}, r)
+		step, err = w.raiseStep(p, Set{Name: p.Name, From: now, To: want, MovesPGs: want.PGs > now.PGs}, r)
 	}
 	to.Steps = append(to.Steps, step)
 	return want, err
@@ -155,22 +165,25 @@ func describeRaise(p *plan.Plan, before, after map[string]State) {
 	}
 	if !maps.EqualFunc(before, after, func(a, b State) bool { return a.PGs == b.PGs }) {
 		what = "copies and PGs"
-		p.Notes = append(p.Notes, "with few PGs, one OSD is full long before the others; "+
-			"when Ceph has moved the new PGs, `holdfast coordinator rebalance` evens them out")
+		p.Notes = append(p.Notes, "with few PGs, one OSD is full long before the others")
 	}
 	p.What = fmt.Sprintf("give %s the %s that there are disks for; Ceph copies %s", pools, what, total)
 }
 
 // raiseAppliesTo reports whether `holdfast pool raise` affects a pool. The command applies to the named pool or, if name is empty, to every
 // pool with automatic replication.
-func raiseAppliesTo(p *osdmap.Pool, name string) bool {
+func (w world) raiseAppliesTo(p *osdmap.Pool, name string) bool {
+	if len(w.only) > 0 {
+		return slices.Contains(w.only, p.Name) && p.Flags&osdmap.FlagNoSizeChange == 0
+	}
 	return p.Name == name || name == "" && placement.Follows(p)
 }
 
 // needsRaise reports whether `holdfast pool raise` would change anything.
-func needsRaise(now placement.Cluster, name string) (bool, error) {
+func (w world) needsRaise(name string) (bool, error) {
+	now := w.target()
 	for i := range now.OSDs.Pools {
-		if !raiseAppliesTo(&now.OSDs.Pools[i], name) {
+		if !w.raiseAppliesTo(&now.OSDs.Pools[i], name) {
 			continue
 		}
 		if r, err := now.RaiseOf(&now.OSDs.Pools[i]); r != nil || err != nil {
@@ -237,7 +250,11 @@ func (w world) raiseStep(p *osdmap.Pool, s Set, r *placement.Raise) (plan.Step, 
 	if err != nil {
 		return plan.Step{}, fmt.Errorf("encode step: %w", err)
 	}
-	bytes := r.Bytes + movedByPGs(w.cluster().Stored(p), s)
+	bytes, err := w.movedByPGs(p, s)
+	if err != nil {
+		return plan.Step{}, err
+	}
+	bytes += r.Bytes
 	return plan.Step{
 		Kind: KindRaise, Executor: "coordinator", Requires: []string{"the pool is as it was planned from"}, Redundancy: -1, Args: args,
 		What: "pool " + p.Name + ": " + changes(r, s) + "; Ceph copies " + bytes.String(), Sync: bytes,
@@ -274,17 +291,14 @@ var _ executor.Step = (*raise)(nil)
 // Check reports Done only if the copies are also recorded on the pool.
 func (r *raise) Check(ctx context.Context) (executor.State, error) {
 	state, err := r.set.Check(ctx)
-	if err != nil || state != executor.Done {
+	if err != nil || state == executor.Todo {
 		return state, err
 	}
 	w, err := readWithRetry(ctx, r.cluster, r.heartbeat)
-	if err != nil {
-		return state, err
+	if err != nil || w.state(r.Name) != r.To || !r.isRecorded(w) {
+		return executor.Begun, err
 	}
-	if !r.isRecorded(w) {
-		return executor.Begun, nil
-	}
-	return state, nil
+	return executor.Done, nil
 }
 
 // isRecorded reports whether the pool has the record of its new copies, or cannot have one.
@@ -313,9 +327,9 @@ func (r *raise) Do(ctx context.Context) error {
 	return nil
 }
 
-// ensureCopied waits for the copies unless set.Do already did. set.Do only waits when it is about to raise min_size.
+// ensureCopied waits for the copies unless set.Do already did.
 func (r *raise) ensureCopied(ctx context.Context) error {
-	if r.To.MinSize > r.From.MinSize {
+	if r.awaitsCopies() {
 		return nil
 	}
 	return r.awaitCopies(ctx)

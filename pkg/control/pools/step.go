@@ -3,10 +3,8 @@ package pools
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,10 +13,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
-	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
-	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 )
 
@@ -37,6 +33,7 @@ func Steps(c ceph.Cluster) executor.Registry {
 			if err := json.Unmarshal(s.Args, &step.Set); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the plan step that changes a pool: %w", err)
 			}
+			step.last.Stage = step.stage()
 			return step, nil
 		},
 		KindRaise: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
@@ -45,12 +42,17 @@ func Steps(c ceph.Cluster) executor.Registry {
 				return nil, fault.New(fault.Invalid, "decode the plan step that adds copies to a pool: %w", err)
 			}
 			step.Set = step.want.Set
+			step.last.Stage = step.stage()
 			return step, nil
 		},
 		KindGrow: func(s plan.Step, report func(executor.Progress)) (executor.Step, error) {
 			step := &grow{cluster: c, meter: newMeter(s, report)}
 			if err := json.Unmarshal(s.Args, &step.growArgs); err != nil {
 				return nil, fault.New(fault.Invalid, "decode the plan step that starts to use new OSDs: %w", err)
+			}
+			step.last.Stage = plan.MovesCopies
+			if slices.ContainsFunc(step.Pools, func(r Raise) bool { return r.stage() == plan.AddsCopies }) {
+				step.last.Stage = plan.AddsCopies
 			}
 			return step, nil
 		},
@@ -211,6 +213,8 @@ func (s *set) Check(ctx context.Context) (executor.State, error) {
 		return executor.Todo, err
 	}
 	switch now := w.state(s.Name); {
+	case now == s.To && (s.MovesPGs || s.To.Size > s.From.Size) && s.To.MinSize <= s.From.MinSize: // the data may still be moving
+		return executor.Begun, nil
 	case now == s.To:
 		return executor.Done, nil
 	case now == s.From:
@@ -227,16 +231,8 @@ func (s *set) Check(ctx context.Context) (executor.State, error) {
 
 func between(n, a, b int) bool { return min(a, b) <= n && n <= max(a, b) }
 
-const (
-	// pgPollInterval is the polling interval for pg_num, which the manager raises gradually.
-	pgPollInterval = time.Second
-	// copyPollInterval is the polling interval for PG states. The response has kilobytes per PG.
-	copyPollInterval = 5 * time.Second
-)
-
-// stablePolls is the number of consecutive polls that must show all copies as present. One poll is not enough, because the manager learns
-// of a new map slightly late.
-const stablePolls = 3
+// pgPollInterval is the shortest polling interval for pg_num and for the states of PGs.
+const pgPollInterval = time.Second
 
 // stallTimeout is how long splitting or copying may make no progress. Recovery of other pools counts as progress.
 const stallTimeout = 10 * time.Minute
@@ -250,10 +246,13 @@ func (s *set) Do(ctx context.Context) error {
 	if err := s.waitWithMinSize(ctx); err != nil {
 		return err
 	}
-	if err := s.awaitPGNum(ctx); err != nil || len(last) == 0 {
+	if err := s.awaitPGNum(ctx); err != nil {
 		return err
 	}
-	if err := s.awaitCopies(ctx); err != nil {
+	if err := s.movePGs(ctx); err != nil || !s.awaitsCopies() {
+		return err
+	}
+	if err := s.awaitCopies(ctx); err != nil || len(last) == 0 {
 		return err
 	}
 	if err := s.apply(ctx, last); err != nil {
@@ -261,6 +260,9 @@ func (s *set) Do(ctx context.Context) error {
 	}
 	return s.awaitPeering(ctx, s.Name)
 }
+
+// awaitsCopies reports whether the change is complete only when all PGs have their copies.
+func (s Set) awaitsCopies() bool { return s.To.MinSize > s.From.MinSize || s.To.Size > s.From.Size }
 
 // awaitPeering waits until the pools serve requests again. A new min_size makes all PGs peer (PastIntervals::is_new_interval).
 func (s *set) awaitPeering(ctx context.Context, pools ...string) error {
@@ -285,78 +287,6 @@ func (s *set) waitWithMinSize(ctx context.Context) error {
 	return s.apply(ctx, [][2]string{{"min_size", strconv.Itoa(least)}})
 }
 
-// awaitCopies waits until the PGs of this pool have all copies.
-func (s *set) awaitCopies(ctx context.Context) error {
-	return s.awaitPools(ctx, []string{s.Name}, pgstate.State.Complete)
-}
-
-// awaitPools waits until all PGs of the pools are ready.
-func (s *set) awaitPools(ctx context.Context, pools []string, isReady func(pgstate.State) bool) error {
-	still, least, since := 0, degradedCount{pgs: math.MaxInt, objects: math.MaxInt64}, time.Now()
-	return s.pollUntil(ctx, copyPollInterval, func(ctx context.Context) (bool, error) {
-		now, err := queryDegraded(ctx, s.cluster, pools, isReady)
-		if err != nil {
-			since = time.Now() // progress is unknown
-			return false, err
-		}
-		s.measure(now.objects)
-		still++
-		if now.pgs > 0 {
-			still = 0
-		}
-		if now.pgs < least.pgs || now.objects < least.objects || now.queued && isRecovering(ctx, s.cluster) {
-			since = time.Now()
-		}
-		least = degradedCount{pgs: min(least.pgs, now.pgs), objects: min(least.objects, now.objects)}
-		if still == 0 && time.Since(since) > stallTimeout {
-			return false, fault.New(fault.Precondition,
-				"%d PGs of pool %s are degraded, and recovery has made no progress for %v: `ceph pg ls-by-pool %s` lists them; "+
-					"fix the cause, then resume the plan", now.ofPool, now.pool, stallTimeout, shell.Quote(now.pool))
-		}
-		return still >= stablePolls, nil
-	})
-}
-
-// degradedCount counts the degraded PGs and objects of some pools.
-type degradedCount struct {
-	pgs     int
-	objects int64
-	queued  bool // recovery is running or queued
-
-	pool   string // the pool with the most degraded PGs
-	ofPool int    // the number of its degraded PGs
-}
-
-// queryDegraded asks the manager for the PGs that are not ready. A PG in an unknown state counts as degraded.
-func queryDegraded(ctx context.Context, c ceph.Cluster, pools []string, isReady func(pgstate.State) bool) (l degradedCount, err error) {
-	for _, pool := range pools {
-		pgs, err := commands.PoolPGs(ctx, c, pool)
-		if errors.As(err, new(*json.SyntaxError)) || err == nil && len(pgs) == 0 { // a manager that has just started returns no JSON
-			return l, fault.New(fault.Unavailable, "the Ceph manager does not report any PGs for pool %s yet", pool)
-		}
-		if err != nil {
-			return l, err
-		}
-		before := l.pgs
-		for _, pg := range pgs {
-			if !isReady(pg.State) {
-				l.pgs, l.objects, l.queued = l.pgs+1, l.objects+pg.Sum.Degraded, l.queued || pg.State.Queued()
-			}
-		}
-		if l.pgs-before > l.ofPool {
-			l.pool, l.ofPool = pool, l.pgs-before
-		}
-	}
-	return l, nil
-}
-
-// isRecovering reports whether recovery is running in any pool, because Ceph may recover other pools first. It returns true if the manager
-// does not respond.
-func isRecovering(ctx context.Context, c ceph.Cluster) bool {
-	rate, err := commands.RecoveryRate(ctx, c)
-	return err != nil || rate > 0
-}
-
 func (s *set) apply(ctx context.Context, options [][2]string) error {
 	for _, o := range options {
 		if err := sendMonCommand(ctx, s.cluster, s.heartbeat, option(s.Name, o[0], o[1])); err != nil {
@@ -367,8 +297,8 @@ func (s *set) apply(ctx context.Context, options [][2]string) error {
 }
 
 // pollUntil polls the done function, and keeps reporting that the step is still running.
-func (s *set) pollUntil(ctx context.Context, every time.Duration, done func(context.Context) (bool, error)) error {
-	return wait.Until(ctx, every, func() (bool, error) {
+func (s *set) pollUntil(ctx context.Context, done func(context.Context) (bool, error)) error {
+	return wait.Until(ctx, pgPollInterval, func() (bool, error) {
 		s.heartbeat()
 		ok, err := done(ctx)
 		if err != nil && ceph.Passing(err) && ctx.Err() == nil {
@@ -381,7 +311,7 @@ func (s *set) pollUntil(ctx context.Context, every time.Duration, done func(cont
 // awaitPGNum waits until the pool has its target pg_num. The manager adds PGs whenever little data is misplaced.
 func (s *set) awaitPGNum(ctx context.Context) error {
 	had, since := s.From.PGs, time.Now()
-	return s.pollUntil(ctx, pgPollInterval, func(ctx context.Context) (bool, error) {
+	return s.pollUntil(ctx, func(ctx context.Context) (bool, error) {
 		w, err := read(ctx, s.cluster)
 		if err != nil {
 			since = time.Now() // progress is unknown

@@ -65,22 +65,13 @@ func applyEdits(c placement.Cluster, edits []Edit) (placement.Path, error) {
 // afterwards.
 func split(c placement.Cluster, edits []Edit) (first, last []Edit) {
 	for _, e := range edits {
-		if e.Do != Place || e.Weight < weightOf(c.Crush, e.Item) {
+		if e.Do != Place || e.Weight < c.WeightOf(e.Item) {
 			last = append(last, e)
 		} else {
 			first = append(first, e)
 		}
 	}
 	return first, last
-}
-
-// weightOf returns an OSD's CRUSH weight, or 0 if it is in no bucket.
-func weightOf(m *crush.Map, osd crush.ItemID) crush.Weight {
-	holder := m.Holder(osd)
-	if holder == nil {
-		return 0
-	}
-	return holder.Weights[slices.Index(holder.Items, osd)]
 }
 
 // crushHash hashes a whole CRUSH map.
@@ -224,7 +215,7 @@ func order(c placement.Cluster, e Edit) int {
 	switch {
 	case e.Do != Place:
 		return 2
-	case e.Weight < weightOf(c.Crush, e.Item):
+	case e.Weight < c.WeightOf(e.Item):
 		return 1
 	default:
 		return 0
@@ -273,7 +264,7 @@ func largerDisks(c placement.Cluster, changes []*coordinatorv1.OSDChange) map[cr
 	sizes := map[crush.ItemID]int64{}
 	for _, change := range changes {
 		osd, size := crush.ItemID(change.GetOsd()), int64(change.GetBytes())
-		if now := c.Disks[osd].Size; now > 0 && size > now && weightOf(c.Crush, osd) > 0 {
+		if now := c.Disks[osd].Size; now > 0 && size > now && c.WeightOf(osd) > 0 {
 			sizes[osd] = size
 		}
 	}

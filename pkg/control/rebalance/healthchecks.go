@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 )
 
@@ -26,7 +27,7 @@ var relevantCheckPrefixes = []string{
 // missing. Copies that a wave is moving do not count as missing, because Ceph reports them as misplaced, not degraded. Muted checks (`ceph
 // health mute`) are ignored, because running a plan may be the way to free space in a nearly full cluster. Missing copies are ignored if a
 // plan may be needed to restore them.
-func Trouble(ctx context.Context, c ceph.Cluster, degraded float64) (string, error) {
+func Trouble(ctx context.Context, c commands.Conn, degraded float64) (string, error) {
 	now, err := ceph.LookAtPGs(ctx, c)
 	if err != nil {
 		return "", err
@@ -35,7 +36,7 @@ func Trouble(ctx context.Context, c ceph.Cluster, degraded float64) (string, err
 }
 
 // trouble is like Trouble, but takes a PG summary that was already fetched.
-func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64, addsSpace bool) (string, error) {
+func trouble(ctx context.Context, c commands.Conn, now ceph.PGs, degraded float64, addsSpace bool) (string, error) {
 	data, err := c.Mon(ctx, map[string]any{"prefix": "health"}, nil)
 	if err != nil {
 		return "", err
@@ -79,7 +80,7 @@ func trouble(ctx context.Context, c ceph.Cluster, now ceph.PGs, degraded float64
 
 // recoveryNeedsPlan reports whether Ceph has recovered all that it can, while an OSD has no weight. If that OSD is new, it may be the
 // only place for the missing copies, and it gets its weight only from the paused plan or from the next one.
-func recoveryNeedsPlan(ctx context.Context, c ceph.Cluster, now ceph.PGs) (bool, error) {
+func recoveryNeedsPlan(ctx context.Context, c commands.Conn, now ceph.PGs) (bool, error) {
 	if now.Busy {
 		return false, nil
 	}

@@ -59,7 +59,8 @@ type Options struct {
 	// Edits are changes to the CRUSH map. Edits that add space come first.
 	Edits []Edit
 
-	why string // the plan's first note
+	why    string // the plan's first note
+	isRest bool   // the plan finishes an approved one
 	// largerDisks has the sizes that a dry run assumes for disks that are about to grow.
 	largerDisks map[crush.ItemID]int64
 }
@@ -83,6 +84,9 @@ func Plan(now placement.Cluster, state State, o Options) (plan.Plan, error) {
 	change, err := placement.PlanChange(path.Before, path.After, cmp.Or(o.Prefer, placement.PreferBytes))
 	if err != nil {
 		return plan.Plan{}, err
+	}
+	if len(o.Edits) == 0 && o.why == "" && !o.isRest && change.GainsNothing() {
+		return plan.Plan{}, fault.As(fault.Precondition, ErrNothing)
 	}
 	if short := change.Short(); len(short) > 0 && slices.ContainsFunc(o.Edits, func(e Edit) bool { return e.Do == Move }) {
 		return plan.Plan{}, fault.New(fault.Precondition, "too few failure domains would remain after the move: %s", short[0])

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
@@ -54,8 +55,9 @@ func TestPoolsAreMadeBesideAChangeOfTheMap(t *testing.T) {
 				if err := run(t, f, p, &journal{}, free); err != nil {
 					t.Fatal(err)
 				}
-				if n := len(f.crush.Rules); n != 2 || len(f.flags) > 0 || weightOf(f.crush, 4) != 0 || weightOf(f.crush, 6) != 2*crush.One {
-					t.Errorf("%d rules, flags %v, osd.4 weighs %d, osd.6 %d", n, f.flags, weightOf(f.crush, 4), weightOf(f.crush, 6))
+				weightOf := placement.Cluster{Crush: f.crush}.WeightOf
+				if n := len(f.crush.Rules); n != 2 || len(f.flags) > 0 || weightOf(4) != 0 || weightOf(6) != 2*crush.One {
+					t.Errorf("%d rules, flags %v, osd.4 weighs %d, osd.6 %d", n, f.flags, weightOf(4), weightOf(6))
 				}
 			})
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/placement"
 	"github.com/holdfast-storage/holdfast/pkg/placement/crush"
 )
 
@@ -47,7 +48,7 @@ func (p *Planner) Stale(ctx context.Context, created plan.Plan, records []execut
 			if !exists {
 				is = "gone"
 			}
-			if is != each.was[name] && !isIdleOSD(created, now.cluster.Crush, name) {
+			if is != each.was[name] && !isIdleOSD(created, now.cluster, name) {
 				return fmt.Sprintf("%s%s was %s and is now %s", each.what, name, each.was[name], is), nil
 			}
 		}
@@ -63,9 +64,9 @@ func (p *Planner) Stale(ctx context.Context, created plan.Plan, records []execut
 }
 
 // isIdleOSD reports whether name is an OSD that holds no data and gets none from the plan. A released OSD may have been purged.
-func isIdleOSD(created plan.Plan, m *crush.Map, name string) bool {
+func isIdleOSD(created plan.Plan, c placement.Cluster, name string) bool {
 	var id crush.ItemID
-	if n, err := fmt.Sscanf(name, "osd.%d", &id); n != 1 || err != nil || weightOf(m, id) > 0 {
+	if n, err := fmt.Sscanf(name, "osd.%d", &id); n != 1 || err != nil || c.WeightOf(id) > 0 {
 		return false
 	}
 	for _, step := range created.Steps {
@@ -106,6 +107,7 @@ func (p *Planner) Again(
 	if err != nil {
 		return nil, nil, fmt.Errorf("encode state: %w", err)
 	}
+	o.isRest = true
 	next, err := Plan(now, state, o)
 	if errors.Is(err, ErrNothing) {
 		return nil, data, nil

@@ -57,11 +57,11 @@ func TestAPlanIsMadeAnewForWhatIsLeft(t *testing.T) {
 		}
 		reached(t, f, *next)
 		for _, osd := range []crush.ItemID{4, 5} {
-			if w := weightOf(f.crush, osd); w != 0 {
+			if w := (placement.Cluster{Crush: f.crush}).WeightOf(osd); w != 0 {
 				t.Errorf("osd.%d, which was to be drained, weighs %d", osd, w)
 			}
 		}
-		if w := weightOf(f.crush, 6); w != 2*crush.One {
+		if w := (placement.Cluster{Crush: f.crush}).WeightOf(6); w != 2*crush.One {
 			t.Errorf("osd.6 weighs %d", w)
 		}
 	})

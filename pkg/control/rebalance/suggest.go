@@ -95,8 +95,8 @@ func placements(fresh []placement.NewOSD) (edits []Edit) {
 	return edits
 }
 
-// PlanWith returns a plan that gives OSDs their weights and balances the cluster, and the state that it is based on. It returns ErrNothing,
-// or fault.Unavailable while the cluster is changing.
+// PlanWith returns a plan that gives OSDs their weights and balances the cluster, and the state that it is based on. OSDs that get the
+// weight 0 come last. It returns ErrNothing, or fault.Unavailable while the cluster is changing.
 func (p *Planner) PlanWith(ctx context.Context, fresh []placement.NewOSD, backfills int) (plan.Plan, json.RawMessage, error) {
 	cluster, err := p.Cluster()
 	if err != nil {

@@ -82,7 +82,8 @@ type wave struct {
 }
 
 func newWave(c ceph.Cluster, bytes storage.Bytes, report func(executor.Progress), bounds func() Throttle, now func() time.Time) *wave {
-	w := &wave{cluster: c, bytes: bytes, report: report, now: now, since: now(), lastReport: executor.Progress{Total: bytes}}
+	w := &wave{cluster: c, bytes: bytes, report: report, now: now, since: now()}
+	w.lastReport = executor.Progress{Total: bytes, Stage: plan.Balances}
 	w.gate = &gate{wave: w, bounds: bounds, moving: map[int32]int{}}
 	return w
 }

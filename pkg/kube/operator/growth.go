@@ -21,7 +21,9 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/control/hardware"
 	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/conditions"
@@ -107,10 +109,17 @@ func (c *clusterReconciler) advancePlans(
 		return err
 	}
 	defer api.Close()
+	var unplaced error // it must not hide the plans
+	if len(ready) > 0 && !s.Pending.IsArriving() {
+		unplaced = expand(ctx, c.Client, s, api, ready)
+	}
 	list, err := api.Plans(ctx, false)
 	if err != nil {
 		return err
 	}
+	name := types.NamespacedName{Namespace: s.Builder.Namespace, Name: s.Builder.Name}
+	jobs := coordinatorapi.JobsOf(list, approval.Site(name).Command)
+	c.waiting.jobs.Store(name, jobList{jobs, time.Now()})
 	if err := approveSuccessors(ctx, api, list); err != nil {
 		return err
 	}
@@ -118,9 +127,12 @@ func (c *clusterReconciler) advancePlans(
 	if err != nil {
 		return err
 	}
-	c.waiting.set(types.NamespacedName{Namespace: s.Builder.Namespace, Name: s.Builder.Name}, waiting)
+	c.waiting.set(name, waiting)
 	if under, err := placementProgress(ctx, api, s.Builder.Namespace, list); err != nil || under != "" {
 		return errors.Join(err, conditions.Busy(under))
+	}
+	if i := slices.IndexFunc(jobs, health.Job.Runs); i >= 0 && len(ready) == 0 { // an error repeats this work soon
+		return conditions.Busy(jobs[i].Text)
 	}
 	if len(ready) == 0 {
 		if err := admin.RaiseInternalPools(ctx, s, resources.MaxUnapprovedCopy); err != nil {
@@ -134,11 +146,42 @@ func (c *clusterReconciler) advancePlans(
 	if s.Pending.IsArriving() {
 		return conditions.Busy("data moves to the new OSDs in a minute, or when the others have started")
 	}
+	if !errors.Is(unplaced, fault.Unsupported) {
+		return unplaced
+	}
 	request := &coordinatorv1.PlanRebalanceRequest{}
 	for _, osd := range ready {
 		request.Changes = append(request.Changes, &coordinatorv1.OSDChange{Verb: coordinatorv1.OSDChange_VERB_PLACE, Osd: new(int32(osd))})
 	}
 	return startPlacement(ctx, c.Log, api, request, "new OSDs") // by selecting the disks, the user has approved the plan
+}
+
+// expand starts the expansion for new OSDs, which the user has approved by selecting their disks. It returns fault.Unsupported until all
+// coordinators are upgraded.
+func expand(ctx context.Context, kube client.Reader, s *resources.Connection, api *coordinatorapi.Client, osds []int) (err error) {
+	a := hardware.Arrival{OSDs: osds, Approval: hardware.Always, IsComplete: true}
+	if a.Policies, err = api.PoliciesForExpansion(ctx); err != nil {
+		return err
+	}
+	statuses, err := approval.PoolStatuses(ctx, kube, s.Builder.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, p := range statuses {
+		if p.AutomaticCopies && p.IsCurrent {
+			a.Pools = append(a.Pools, p.Name)
+		}
+	}
+	a.KeepsPools = len(a.Pools) == 0
+	for _, p := range s.Observed.OSDMap.Pools {
+		if admin.IsInternal(p.Name) && !a.KeepsPools {
+			a.Pools = append(a.Pools, p.Name)
+		}
+	}
+	if _, err := hardware.Offer(ctx, s, api, a); err != nil {
+		return fmt.Errorf("plan the data movement for new OSDs: %w", err)
+	}
+	return nil
 }
 
 // startPlacement creates and approves a placement plan. If that succeeds, it returns fault.Busy with the plan's description.
@@ -149,7 +192,7 @@ func startPlacement(
 	if err != nil {
 		return fmt.Errorf("plan the data movement for %s: %w", purpose, err)
 	}
-	if err := approvePlan(ctx, api, created); err != nil {
+	if err := api.Approve(ctx, created); err != nil {
 		return err
 	}
 	log.Info("moving data", "for", purpose, "changes", fmt.Sprint(request.GetChanges()), "plan", created.GetId())
@@ -163,26 +206,13 @@ func planRebalance(ctx context.Context, api *coordinatorapi.Client, r *coordinat
 		})
 }
 
-// approvePlan approves a proposed plan.
-func approvePlan(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) error {
-	if coordinatorapi.PhaseOf(p) != plan.Proposed {
-		return nil // already approved by a policy
-	}
-	_, err := api.ChangePlan(ctx,
-		&coordinatorv1.ChangePlanRequest{Id: p.GetId(), Verb: coordinatorv1.ChangePlanRequest_VERB_APPROVE, Token: p.GetToken()})
-	if err != nil {
-		return fmt.Errorf("approve plan %s: %w", p.GetId(), err)
-	}
-	return nil
-}
-
 // approveSuccessors approves the plans that the coordinators have created to replace a plan that the operator had already approved. It
 // also approves a plan of startPlacement, if the operator was killed between the proposal and the approval.
 func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*coordinatorv1.Plan) error {
 	for _, p := range list {
 		if p.GetSubject() == rebalance.Subject && p.GetProposedBy() == identity.Operator.String() {
 			// A plan that cannot run now appears in status.plans.
-			if err := approvePlan(ctx, api, p); err != nil && !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Busy) {
+			if err := api.Approve(ctx, p); err != nil && !errors.Is(err, fault.Precondition) && !errors.Is(err, fault.Busy) {
 				return err
 			}
 		}
@@ -201,7 +231,7 @@ func approveSuccessors(ctx context.Context, api *coordinatorapi.Client, list []*
 			return earlier.GetSupersededBy() == p.GetId() && earlier.GetApprovedBy() == identity.Operator.String()
 		}
 		if coordinatorapi.PhaseOf(p) == plan.Proposed && slices.ContainsFunc(all, after) {
-			if err := approvePlan(ctx, api, p); err != nil {
+			if err := api.Approve(ctx, p); err != nil {
 				return err
 			}
 		}
@@ -226,6 +256,11 @@ func readPlacementProgress(ctx context.Context, id identity.Identity, monitors [
 // placementProgress describes the progress of the active placement plan, or returns "" if there is none.
 func placementProgress(ctx context.Context, api *coordinatorapi.Client, namespace string, list []*coordinatorv1.Plan) (string, error) {
 	for _, p := range list {
+		if s, _ := coordinatorapi.StatusOf(p); s.Expands && coordinatorapi.PhaseOf(p).Moves() {
+			return describeJob(namespace, p), nil
+		}
+	}
+	for _, p := range list {
 		suggested := coordinatorapi.PhaseOf(p) == plan.Proposed && p.GetProposedBy() == fsm.Adviser // it blocks nothing
 		if p.GetSubject() != rebalance.Subject || p.GetEnded() != nil || suggested {
 			continue
@@ -236,13 +271,24 @@ func placementProgress(ctx context.Context, api *coordinatorapi.Client, namespac
 		}
 		text := fmt.Sprintf("plan %s is %s: step %d of %d, %s",
 			p.GetId(), p.GetPhase(), min(s.Step+1, s.Steps), s.Steps, strings.TrimSuffix(s.What, "."))
-		body, err := fetchPlanBody(ctx, api, p)
+		body, err := api.Body(ctx, p.GetId())
 		if err != nil {
 			return "", err
 		}
 		return text + " (" + describeCost(describePlan(p, body)) + ")" + planHint(namespace, p), nil
 	}
 	return "", nil
+}
+
+// describeJob describes an approved plan that is not a stage.
+func describeJob(namespace string, p *coordinatorv1.Plan) string {
+	for _, j := range coordinatorapi.JobsOf([]*coordinatorv1.Plan{p}, approval.Site(types.NamespacedName{Namespace: namespace}).Command) {
+		if j.Command != "" {
+			return j.Text + ": `" + j.Command + "`"
+		}
+		return j.Text
+	}
+	return p.GetWhat()
 }
 
 func describeCost(p v1alpha1.ProposedPlan) string {

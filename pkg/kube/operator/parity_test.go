@@ -123,6 +123,7 @@ func operatorCluster(t *testing.T) ceph.Cluster {
 		Observed: operatortest.WithOSDs(operatortest.Observed("a"), "", "", ""), ID: id,
 		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	c.observer.Assume(name, s.Observed)
 	pod.await("the block pool", func() error {
 		return c.resources.EnsureBlockPool(t.Context(), s, &v1alpha1.CephBlockPool{ObjectMeta: metaOf(config.PoolRBD)})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -14,15 +15,32 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/resources"
 )
 
-// proposals holds the coordinators' plans that wait for approval, by cluster.
+// proposals holds the coordinators' plans that wait for approval, and those that run, by cluster.
 type proposals struct {
-	mu  sync.Mutex
-	all map[types.NamespacedName][]v1alpha1.ProposedPlan
+	mu   sync.Mutex
+	all  map[types.NamespacedName][]v1alpha1.ProposedPlan
+	jobs sync.Map // of jobList
+}
+
+type jobList struct {
+	jobs []health.Job
+	at   time.Time
+}
+
+// jobsOf returns none if the last list is old, because the coordinators do not respond.
+func (p *proposals) jobsOf(cluster types.NamespacedName) []health.Job {
+	stored, _ := p.jobs.Load(cluster)
+	if list, ok := stored.(jobList); ok && time.Since(list.at) < 2*observe.ResyncInterval {
+		return list.jobs
+	}
+	return nil
 }
 
 func (p *proposals) of(cluster types.NamespacedName) []v1alpha1.ProposedPlan {
@@ -53,7 +71,7 @@ func reconcileProposals(
 		if err != nil {
 			return nil, err
 		}
-		body, err := fetchPlanBody(ctx, api, p)
+		body, err := api.Body(ctx, p.GetId())
 		if err != nil {
 			return nil, err
 		}
@@ -65,7 +83,7 @@ func reconcileProposals(
 		}
 		one := describePlan(p, body)
 		if allowed {
-			err := approvePlan(ctx, api, p)
+			err := api.Approve(ctx, p)
 			if err == nil {
 				continue
 			}
@@ -96,19 +114,6 @@ func isPreapproved(ctx context.Context, s *resources.Connection, p plan.Plan) (b
 		return false, fmt.Errorf("check whether osd.%d is safe to destroy: %w", id, err)
 	}
 	return safe, nil
-}
-
-// fetchPlanBody fetches a plan's steps, which lists of plans omit.
-func fetchPlanBody(ctx context.Context, api *coordinatorapi.Client, p *coordinatorv1.Plan) (plan.Plan, error) {
-	whole, err := api.Plan(ctx, p.GetId())
-	if err != nil {
-		return plan.Plan{}, fmt.Errorf("read plan %s: %w", p.GetId(), err)
-	}
-	body, err := plan.Parse(whole.GetPlan())
-	if err != nil {
-		return plan.Plan{}, fmt.Errorf("read plan %s: %w", p.GetId(), err)
-	}
-	return body, nil
 }
 
 // describePlan summarizes a plan for the status.

@@ -54,6 +54,7 @@ func TestWhatObjectsDescribeIsMadeInRealCeph(t *testing.T) {
 		Observed: operatortest.WithOSDs(operatortest.Observed("a"), "", "", ""), ID: id, Monitors: ceph.Entry.Monitors,
 		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	cluster := &v1alpha1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name}}
 	users, err := id.CSI()
 	if err != nil {

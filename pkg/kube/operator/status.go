@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
@@ -122,6 +123,7 @@ func (c *clusterReconciler) lastOwnChecks(cluster string) []health.Check {
 // healthReport evaluates an observation and the operator's own checks, for the status, notifications and the web page.
 func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation) admin.Report {
 	nodes, _ := observe.Members(ctx, c.Client, nil) // without them, the advice is only less specific
+	seen.Jobs = c.waiting.jobsOf(client.ObjectKeyFromObject(cluster))
 	return evaluateHealth(cluster, seen, nodes, c.lastOwnChecks(cluster.Name)...)
 }
 
@@ -142,6 +144,12 @@ func setHealthStatus(status *v1alpha1.CephClusterStatus, cluster *v1alpha1.CephC
 	status.Verdict = &v1alpha1.Verdict{Data: v.Data, Writes: v.Writes, Spare: v.Spare, Next: v.Next}
 	for _, f := range v.Findings {
 		status.Verdict.Findings = append(status.Verdict.Findings, v1alpha1.Finding{Key: string(f.Key), Text: f.Text})
+	}
+	for _, j := range v.Jobs {
+		status.Verdict.Jobs = append(status.Verdict.Jobs, v1alpha1.Job{
+			Plan: j.Plan, What: j.What, Phase: string(j.Phase), Stage: string(j.Stage), Done: int64(j.Done), Total: int64(j.Total),
+			Rate: int64(j.Rate), Left: j.Left, Waits: j.Waits, Text: j.Text,
+		})
 	}
 	for _, c := range report.Checks {
 		status.Checks = append(status.Checks, v1alpha1.StatusCheck{

@@ -6,12 +6,15 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/hardware"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 )
 
 // Coordinators is a client of the cluster's coordinators.
 type Coordinators interface {
+	hardware.Coordinators
+
 	// Roster and SetRoster read and replace the roster in the raft log. SetRoster returns fault.Aborted if the revision has changed.
 	Roster(ctx context.Context) (coordinatorapi.Roster, error)
 	SetRoster(ctx context.Context, revision uint64, r coordinatorapi.Roster, action string) error

@@ -18,6 +18,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/hardware"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
@@ -65,7 +67,7 @@ func (*world) RecordRemoval() error                            { return fault.Un
 func (w *world) Connect(context.Context) (ceph.Cluster, error) { return w, nil }
 func (*world) CheckQuorum(context.Context) error               { return nil }
 func (*world) EnsureUsers(context.Context) error               { return nil }
-func (w *world) DialCoordinators() (Coordinators, error)       { return fakeCoordinators{w}, nil }
+func (w *world) DialCoordinators() (Coordinators, error)       { return fakeCoordinators{w: w}, nil }
 
 func (*world) Observe(context.Context, bool) (s admin.Snapshot, err error) {
 	s.OSDMap.RequireOSDRelease = "reef"
@@ -95,7 +97,13 @@ func (w *world) Mon(_ context.Context, cmd map[string]any, _ []byte) ([]byte, er
 	return nil, nil
 }
 
-type fakeCoordinators struct{ w *world }
+type fakeCoordinators struct {
+	hardware.Coordinators
+
+	w *world
+}
+
+func (fakeCoordinators) Plans(context.Context, bool) ([]*coordinatorv1.Plan, error) { return nil, nil }
 
 func (c fakeCoordinators) Roster(context.Context) (coordinatorapi.Roster, error) {
 	return c.w.stored, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/csi/fence"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
+	"github.com/holdfast-storage/holdfast/pkg/base/clusterversion"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
+	"github.com/holdfast-storage/holdfast/pkg/control/hardware"
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
 	"github.com/holdfast-storage/holdfast/pkg/machine/machineapi"
 	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
@@ -55,12 +57,7 @@ func (s *Member) Leave(
 	me := s.Self()
 	change.Machine = me.Name
 	if request.Cancel {
-		return change, s.ChangeMachine(ctx, me.Name, me.Name+" stays", func(_ *roster.Roster, m *roster.Machine) error {
-			if m.Stage == roster.Leaving {
-				m.Stage, m.Stays = "", true
-			}
-			return nil
-		})
+		return change, s.ChangeMachine(ctx, me.Name, me.Name+" stays", cancelDeparture)
 	}
 	if change.Started = me.Stage == roster.Leaving; change.Started {
 		return change, nil
@@ -75,13 +72,18 @@ func (s *Member) Leave(
 	if err != nil {
 		return change, err
 	}
-	departure, err := admin.PlanDeparture(ctx, c, me.Name)
+	departure, err := admin.PlanDeparture(ctx, c, me.Name, s.ClusterVersion().Version > clusterversion.Oldest)
 	if err != nil {
 		return change, err
 	}
 	change.Warnings = departure.Reductions()
 	if len(departure.OSDs) > 0 {
-		change.Steps = append(change.Steps, fmt.Sprintf("move the data of %s to the other machines", OSDNames(departure.OSDs)))
+		bytes, _, err := admin.BytesToEvacuate(ctx, c, me.Name, departure.Layouts())
+		if err != nil {
+			return change, err
+		}
+		change.Steps = append(change.Steps,
+			fmt.Sprintf("move the data of %s to the other machines; Ceph copies about %s", OSDNames(departure.OSDs), bytes))
 	}
 	change.Steps = append(change.Steps, "move this machine's monitor, coordinator, manager and MDS, if it has them",
 		"revoke its certificates, stop it, and delete its OSDs from the cluster",
@@ -94,6 +96,13 @@ func (s *Member) Leave(
 		m.Stage, m.Layouts = roster.Leaving, departure.Layouts()
 		return checkReplaceable(r, m.Name)
 	})
+}
+
+func cancelDeparture(_ *roster.Roster, m *roster.Machine) error {
+	if m.Stage == roster.Leaving {
+		m.Stage, m.Stays = "", true
+	}
+	return nil
 }
 
 func (s *Member) checkMayLeave(ctx context.Context, me roster.Machine) error {
@@ -121,10 +130,17 @@ func OSDNames(ids []int) string {
 }
 
 // evacuate moves the data off a machine that leaves, and removes the machine once nothing depends on it.
-func (p *pass) evacuate(ctx context.Context, m roster.Machine) error {
-	waits, err := admin.Evacuate(ctx, p.ceph, m.Name, m.Layouts)
+func (p *pass) evacuate(ctx context.Context, m roster.Machine) (err error) {
+	var waits string
+	if p.ClusterVersion().Version > clusterversion.Oldest {
+		waits, err = hardware.Departure{Host: m.Name, Layouts: m.Layouts}.Advance(ctx, p.ceph, p.api)
+	} else {
+		waits, _, err = admin.Evacuate(ctx, p.ceph, m.Name, m.Layouts)
+	}
 	r := p.Roster()
 	switch {
+	case errors.Is(err, hardware.ErrStays):
+		return p.ChangeMachine(ctx, m.Name, m.Name+" stays", cancelDeparture)
 	case err != nil:
 		return fmt.Errorf("%s cannot leave: %w", m.Name, err)
 	case waits != "":
@@ -157,8 +173,13 @@ func (s *Member) HasLeft(key string) bool {
 	return s.hasLeft.Load() || slices.Contains(s.Roster().Left, key)
 }
 
-// undoEvacuation follows a cancelled departure. It runs in the leader's pass, so that no evacuation is in progress.
+// undoEvacuation follows a cancelled departure. It runs in the leader's pass, so that no evacuation starts meanwhile.
 func (p *pass) undoEvacuation(ctx context.Context, m roster.Machine) error {
+	if err := hardware.Stay(ctx, p.api, m.Name); errors.Is(err, fault.Busy) {
+		return busy("%s stays: its plan is stopping", m.Name)
+	} else if err != nil {
+		return err
+	}
 	if err := admin.UndoEvacuation(ctx, p.ceph, m.Name); err != nil {
 		return fmt.Errorf("offer the OSDs of %s to the pools again: %w", m.Name, err)
 	}
@@ -227,6 +248,9 @@ func (s *Member) Remove(ctx context.Context, request machineapi.ChangeRequest) (
 // deleteRemains deletes what Ceph still has of a removed machine, and then frees its name.
 func (p *pass) deleteRemains(ctx context.Context, m roster.Machine) error {
 	failed := func(err error) error { return fmt.Errorf("%s is being removed: %w", m.Name, err) }
+	if err := hardware.Stay(ctx, p.api, m.Name); err != nil { // it may have died while it was leaving
+		return failed(err)
+	}
 	if err := admin.RemoveHost(ctx, p.ceph, m.Name, m.Manager(), m.MetadataServer()); err != nil {
 		return failed(err)
 	}

@@ -41,6 +41,7 @@ func newSupervisor(dir string, tools installation.Tools) *Supervisor {
 		tally: volumeTally{volumes: uncounted}, freeSpace: filesystem.FreeSpace,
 	}
 	s.observer.ceph.OwnDisks, s.observer.ceph.Propose = inspector.DisksOfOSDs, s.observer.withoutPolicy
+	s.observer.ceph.ListsNewOSDs = func() bool { return hasOldMembers(in) }
 	s.prober = &prober{access: s.access, life: s.life, observer: s.observer, probing: keylock.New()}
 	s.clients, s.hangDetector = &clientAdmin{Installation: in, access: s.access}, &hangDetector{Installation: in, children: s.children}
 

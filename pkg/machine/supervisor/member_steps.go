@@ -248,11 +248,7 @@ func (s *startup) awaitMemberOSDs(ctx context.Context) error {
 			ids = append(ids, o.ID)
 		}
 	}
-	// `holdfast pool raise` may follow at once.
-	return wait.Within(ctx, installation.OSDsTimeout, "the new OSDs have no size yet", s.in.Paths.Log(), func(ctx context.Context) (bool,
-		error) {
-		return admin.OfferNewOSDs(ctx, c, ids)
-	})
+	return s.useJoinedOSDs(ctx, ids)
 }
 
 // ensureMemberUsers updates the key files that this machine's services read. It leaves the caps to the leader, because machines with

@@ -39,6 +39,7 @@ type observer struct {
 	ceph     admin.Observer
 	admitted []string     // the RBD pools at the last update of the CSI users' caps; used only by run
 	modules  moduleWatch  // used only by run
+	newOSDs  newOSDWatch  // used only by run
 	stalled  atomic.Int64 // when a test write was last slow, in Unix seconds
 
 	pollMu sync.Mutex // one poll at a time
@@ -85,6 +86,11 @@ func (ob *observer) maintain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, installation.ObserveTimeout)
 	defer cancel()
 	ob.runUpkeep(ctx, ob.upkeep.RunUrgent)
+	if last, _, _ := ob.snapshot(); ob.life.IsUp() {
+		if err := ob.newOSDs.offer(ctx, ob.in, ob.access, last.Snapshot); err != nil && ctx.Err() == nil {
+			ob.in.Tools.Log.Debug("could not propose a plan for the new OSDs; will retry", logging.KeyError, err)
+		}
+	}
 }
 
 // repair does the recurring repairs of a single machine until ctx is done. They have their own goroutine, because some wait for OSDs.
@@ -178,6 +184,7 @@ func (ob *observer) collect(ctx context.Context) (seen verdict.Observation, err 
 	}
 	if !ob.in.IsClient() {
 		seen.Dead = ob.inspector.WithProposals(ctx, ob.inspector.DeadDisks(ctx, seen.OSDMap.OSDs, installation.IsUp))
+		seen.Jobs = readJobs(ctx, ob.in)
 	}
 	return seen, nil
 }

@@ -6,10 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/logging"
-	"github.com/holdfast-storage/holdfast/pkg/base/pki"
-	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
-	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -31,11 +28,10 @@ func (ob *observer) withoutPolicy(ctx context.Context, raises []placement.Raise)
 
 // policies reads the specs of all policies, by their names.
 func (ob *observer) policies(ctx context.Context) (map[string][]byte, error) {
-	store, err := pki.Open(ob.in.CoordinatorDir(installation.AdminDir))
+	client, err := ob.in.DialCoordinators()
 	if err != nil {
 		return nil, err
 	}
-	client := coordinatorapi.New(store, ob.in.CoordinatorAddresses())
 	defer client.Close()
 	return client.PolicySpecs(ctx)
 }

@@ -242,3 +242,6 @@ func (mp *Mapper) acting(pg PG, pool *Pool, up []crush.ItemID, upPrimary crush.I
 	}
 	return acting, primary
 }
+
+// Parent returns the PG of the pool that has the data of a PG with a higher seed, before a split.
+func (p *Pool) Parent(seed uint32) PG { return PG{Pool: p.ID, Seed: stableMod(seed, p.PGs)} }

@@ -31,7 +31,7 @@ func addSnapshot(o *model.Overview, seen admin.Snapshot) {
 			Used: storage.Bytes(usage.Used) * storage.KiB, Size: storage.Bytes(usage.KB) * storage.KiB,
 		})
 	}
-	o.Recovery = recoveryOf(seen.Status.PGMap)
+	o.Recovery = recoveryOf(seen.Status.PGMap, seen.OSDMap.Flags...)
 	for _, p := range seen.Pools {
 		data := 1
 		if i := slices.IndexFunc(facts.Pools, func(f health.Pool) bool { return f.Name == p.Name }); i >= 0 {
@@ -44,11 +44,17 @@ func addSnapshot(o *model.Overview, seen admin.Snapshot) {
 }
 
 // recoveryOf returns nil unless a PG is being copied, or waits for that.
-func recoveryOf(pgs commands.PGSummary) *model.Recovery {
+func recoveryOf(pgs commands.PGSummary, flags ...string) *model.Recovery {
 	if pgs.Count(pgstate.State.Copying) == 0 {
 		return nil
 	}
-	return &model.Recovery{Clean: pgs.Count(pgstate.State.Clean), PGs: pgs.PGs, Rate: storage.Bytes(pgs.RecoveringBytes)}
+	r := &model.Recovery{Clean: pgs.Count(pgstate.State.Clean), PGs: pgs.PGs, Rate: storage.Bytes(pgs.RecoveringBytes)}
+	for _, flag := range flags {
+		if pgs.Count(func(s pgstate.State) bool { return slices.Contains(s.StoppedBy(), flag) }) > 0 {
+			r.StoppedBy = flag
+		}
+	}
+	return r
 }
 
 // hasMoved reports whether a disk is missing only because its OSD now runs on another machine.

@@ -89,6 +89,8 @@ type Recovery struct {
 	Clean int           `json:"clean"` // the PGs that have all their copies in place
 	PGs   int           `json:"pgs"`
 	Rate  storage.Bytes `json:"rate_bytes_per_second"`
+	// StoppedBy is a flag of the OSD map for which PGs wait, or "".
+	StoppedBy string `json:"stopped_by,omitempty"`
 }
 
 // SourceKind names a part of an Overview that can be missing or outdated while the other parts are current.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -58,7 +59,9 @@ func dailyUse() []chapter {
 
 func growth() []chapter {
 	return []chapter{
-		{"data moves to new disks, and to the disks of a new node", testGrowth},
+		{"the disk of a third node gives the pools a third copy", testThirdNode},
+		{"three nodes get a second disk each", testGrowth},
+		{"a change of a pool is a plan of the coordinators", testPoolPlan},
 		{"the web page shows the new disks through a new leader, and is removed with its keys", testWebPageAfterGrowth},
 	}
 }
@@ -152,30 +155,58 @@ spec:
    nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [%s]}]}]}}}
 `
 
-// testGrowth adds a disk to a node that already has a disk, and another to a node that has none. A third belongs to a PersistentVolume.
-// The leading coordinator dies while data moves.
-func testGrowth(t *testing.T, b bed) {
+// testThirdNode adds a disk to the node that has none, and another that belongs to a PersistentVolume.
+func testThirdNode(t *testing.T, b bed) {
 	b.write(t, 100*storage.MiB)
-	before := b.usable(t)
-	must(t, b.AddDisks(t.Context(), []string{cluster.NodeA, cluster.LongNode, cluster.NodeB}))
+	must(t, b.AddDisks(t.Context(), []string{cluster.LongNode, cluster.NodeB}))
 	b.apply(t, fmt.Sprintf(idleVolume, b.DevicesOf(cluster.NodeB)[1], cluster.NodeB))
 	must(t, b.TellDisks(t.Context()))
-	must(t, b.AwaitOSDs(t.Context(), 4))
-	eventually(t, "a plan for the new OSDs", func() (bool, string) {
-		task := b.status(t, "task")
-		return strings.Contains(task, "is running") && strings.Contains(task, "iB to copy; time: ") && strings.Contains(task, "iB, then "), task
-	})
-	t.Log(b.status(t, "task"))
-	eventually(t, "the plan in the list of `kubectl holdfast`", func() (bool, string) {
-		list, err := b.plugin(t, "plan", "list")
-		return err == nil && strings.Contains(list, rebalance.Subject), fmt.Sprint(list, err)
-	})
-	b.kubectl(t, "delete", "pod", "--selector=holdfast.io/daemon=mon."+b.leader(t), "--grace-period=0", "--force")
-	eventually(t, "the end of all plans, and the space of two disks more", func() (bool, string) {
-		task, now := b.status(t, "task"), b.usable(t)
-		return task == "" && now > before*17/10, fmt.Sprintf("%s, %s", now, task)
+	must(t, b.AwaitOSDs(t.Context(), 3))
+	eventually(t, "three copies, without an approval", func() (bool, string) {
+		task, data := b.status(t, "task"), b.status(t, "verdict.data")
+		return task == "" && strings.Contains(data, "has 3 copies"), data + "; " + task
 	})
 	b.awaitStatusText(t, "disksLeft", "belongs to the PersistentVolume idle")
+}
+
+// testGrowth kills the leading coordinator and the operator while data moves, and writes meanwhile.
+func testGrowth(t *testing.T, b bed) {
+	before := b.usable(t)
+	must(t, b.AddDisks(t.Context(), []string{cluster.NodeA, cluster.LongNode, cluster.NodeB}))
+	must(t, b.TellDisks(t.Context()))
+	eventually(t, "a job for the new OSDs", func() (bool, string) {
+		jobs := b.status(t, "verdict.jobs")
+		return strings.Contains(jobs, `"stage":"balancing"`), jobs + b.status(t, "task")
+	})
+	t.Log(b.status(t, "task"))
+	b.write(t, 10*storage.MiB)
+	b.kubectl(t, "delete", "pod", "--selector=holdfast.io/daemon=mon."+b.leader(t), "--grace-period=0", "--force")
+	b.kubectl(t, "delete", "pod", "--selector=app.kubernetes.io/name=holdfast-operator")
+	b.write(t, 11*storage.MiB)
+	must(t, b.AwaitOSDs(t.Context(), 6))
+	eventually(t, "the end of all plans, and twice the space", func() (bool, string) {
+		task, now := b.status(t, "task")+b.status(t, "verdict.jobs"), b.usable(t)
+		return task == "" && now > before*17/10, fmt.Sprintf("%s, %s", now, task)
+	})
+	if list, err := b.plugin(t, "plan", "list", "--all"); err != nil || !strings.Contains(list, rebalance.Subject) {
+		t.Errorf("the plans are %s: %v", list, err)
+	}
+}
+
+func testPoolPlan(t *testing.T, b bed) {
+	const pool = `{apiVersion: holdfast.io/v1alpha1, kind: CephBlockPool, metadata: {name: two, namespace: %s},
+  spec: {replicated: {size: %d}, policy: {bytes: 1GB}}}`
+	for _, size := range []int{2, 3} {
+		b.apply(t, fmt.Sprintf(pool, cluster.SystemNamespace, size))
+		eventually(t, fmt.Sprint("a pool of size ", size), func() (bool, string) {
+			got := b.kubectl(t, "get", "cephblockpool", "two", "--output",
+				`jsonpath={.status.pool.size} {.status.conditions[?(@.type=="Ready")].status} {.status.conditions[*].message}`)
+			return strings.HasPrefix(got, fmt.Sprint(size, " True")), got
+		})
+	}
+	if list, err := b.plugin(t, "plan", "list", "--all"); err != nil || !regexp.MustCompile(`completed +pool two`).MatchString(list) {
+		t.Errorf("the plans are %s: %v", list, err)
+	}
 }
 
 // leader names the coordinator that leads.

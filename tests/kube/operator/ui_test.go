@@ -162,7 +162,7 @@ func testWebPage(t *testing.T, b bed) {
 
 func testWebPageAfterGrowth(t *testing.T, b bed) {
 	page := b.logIn(t)
-	b.awaitDisks(t, page, 4)
+	b.awaitDisks(t, page, 6)
 	page.useChromium(t)
 	_, err := b.pluginOutput(t, "", "ui", "logout", "--all")
 	must(t, err)

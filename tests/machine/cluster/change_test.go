@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -105,7 +104,6 @@ func TestReplaceTheFirst(t *testing.T) {
 	m3.awaitCheck(codes.KeysExposed, true)
 	m3.holdfast("keys", "rotate", "--dismiss")
 	m1.join(m3.invite(), "--disk", m1.disk("2GiB"))
-	m3.followAdvice()
 	m3.awaitSettled(3, 3, 1)
 
 	if plan := m2.confirmed("leave"); !strings.Contains(plan, "2 copies on different hosts instead of 3") {
@@ -126,21 +124,4 @@ func TestReplaceTheFirst(t *testing.T) {
 // coordinator returns the address of the machine's coordinator.
 func (m *machine) coordinator() string {
 	return strings.Fields(m.must("cat", filepath.Join(m.dir, "coordinator", "admin", "endpoints")))[0]
-}
-
-// followAdvice approves the plan that gives new OSDs their data.
-func (m *machine) followAdvice() {
-	m.lab.t.Helper()
-	m.lab.eventually(settleLimit, "the status proposes a plan for the new OSDs", func() (bool, string) {
-		status := m.holdfast("status")
-		if strings.Contains(status, "pool raise") {
-			m.holdfast("pool", "raise", "--yes")
-			return true, ""
-		}
-		found := regexp.MustCompile(`plan approve ([0-9a-f]+)`).FindStringSubmatch(status)
-		if found != nil {
-			m.holdfast("plan", "approve", found[1], "--yes")
-		}
-		return found != nil, status
-	})
 }

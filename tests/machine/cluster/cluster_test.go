@@ -133,7 +133,8 @@ func (m *machine) awaitSettled(machines, monitors, mayFail int) {
 		}
 		all := s.Machines
 		return len(all.List) == machines && !slices.ContainsFunc(all.List, notUp) && roles(s, "mon") == monitors && all.MayFail == mayFail &&
-			!strings.Contains(s.Verdict.Next, "pool raise") && len(all.Work) == 0 && !slices.ContainsFunc(s.Checks, fault) && m.voters() == monitors
+			!strings.Contains(s.Verdict.Next, "pool raise") && len(all.Work)+len(s.Verdict.Jobs) == 0 &&
+			!slices.ContainsFunc(s.Checks, fault) && m.voters() == monitors
 	})
 }
 
@@ -164,10 +165,9 @@ func (m *machine) awaitStandbys() {
 	})
 }
 
-// raise follows the advice of the status.
+// raise waits for the copies as a script for the released version does, which also works with that version.
 func (m *machine) raise() {
 	m.lab.t.Helper()
-	m.await("the pools can have more copies", func(s statusapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
 	m.holdfast("pool", "raise", "--yes")
 }
 

@@ -2,14 +2,21 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/plural"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
+	"github.com/holdfast-storage/holdfast/pkg/health"
+	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
+	"github.com/holdfast-storage/holdfast/tests/harness/tier"
 )
 
 // usableSpace returns the stored data plus the free space of the pool for RBD volumes.
@@ -71,6 +78,87 @@ func TestAnExpansionNeedsOneApproval(t *testing.T) {
 	m.verify(data, w)
 }
 
+// TestThePlansFiguresComeTrue adds two disks of random sizes at once, then a fourth, replaces one and removes one. Each plan loses its
+// command, the coordinator and the agent.
+func TestThePlansFiguresComeTrue(t *testing.T) {
+	l := longLab(t, 1)
+	m, random := l.m(1), rand.New(rand.NewPCG(tier.Seed(t, "HOLDFAST_EXPANSION_SEED"), 0))
+	disk := func() string { return m.disk(fmt.Sprint(4+random.IntN(5), "GiB")) }
+	m.up("--disk", disk())
+	m.ceph("config", "set", "osd", "osd_recovery_sleep_hdd", "0") // loop devices count as hard disks
+	m.fill(storage.Bytes(200+random.IntN(200)) * storage.MiB)
+	disks := []string{disk(), disk(), disk(), disk()}
+	l.coordinatesAgents = true
+	startAgent := func() { m.startAgentFor(disks[0], "STATE", disks[1:]...) }
+	startAgent()
+	for _, change := range [][]string{{"prepare", disks[0], disks[1]}, {"prepare", disks[2]}, {"replace", "1", disks[3]}, {"remove", "2"}} {
+		args := append([]string{"osd"}, change...)
+		var shown plan.Plan
+		l.must(json.Unmarshal([]byte(m.holdfast(append(args, "--dry-run", "-o", "json")...)), &shown))
+		before, traffic := m.status(), l.countTraffic()
+		command := m.start("", slices.Concat([]string{"holdfast"}, args, []string{"--yes"})...)
+		var job health.Job
+		l.eventually(settleLimit, "the status shows a stage", func() (bool, string) {
+			if jobs := m.status().Verdict.Jobs; len(jobs) > 0 {
+				job = jobs[0]
+			}
+			return job.Stage != "", command.stderr.String()
+		})
+		command.kill()
+		m.must("pkill", "-KILL", "--full", "^[^ ]*holdfastd (coordinator|agent) ")
+		startAgent()
+		m.holdfast("plan", "watch", job.Plan)
+		moved := traffic()
+		t.Logf("%s: %s were predicted, %s have moved\n%s", change[0], shown.Sync, moved, shown.Text())
+		if math.Abs(float64(moved-shown.Sync)) > 0.25*float64(shown.Sync)+float64(16*storage.MiB) {
+			t.Errorf("%s: %s were predicted, and %s have moved", change[0], shown.Sync, moved)
+		}
+		if survives := "the loss of " + plural.Count(copiesOf(before)-1, "disk"); !strings.Contains(shown.Text(), survives) {
+			t.Errorf("%s: the plan lacks %q", change[0], survives)
+		}
+		l.eventually(time.Minute, "the space and the copies are as predicted", func() (bool, string) {
+			s := m.status()
+			return math.Abs(usableSpace(s)/float64(shown.After)-1) < 0.05 && copiesOf(s) == 3 && len(s.Verdict.Jobs) == 0,
+				fmt.Sprintf("%s predicted, %.0f bytes, %+v", shown.After, usableSpace(s), s.Verdict)
+		})
+	}
+	m.must("rados", "--conf", m.dir+"/ceph.conf", "-p", "rbd", "bench", "600", "seq") // verifies the content
+}
+
+func copiesOf(s statusapi.Status) int {
+	return s.Pools[slices.IndexFunc(s.Pools, func(p statusapi.Pool) bool { return p.Name == "rbd" })].Size
+}
+
+// TestALeavingMachineKeepsThreeCopies cancels the departure's plan, approves the plan that uses the OSD again, and then leaves.
+func TestALeavingMachineKeepsThreeCopies(t *testing.T) {
+	l := longLab(t, 3)
+	m1, m3 := l.m(1), l.m(3)
+	l.growWith(3, "4GiB", "--disk", m1.disk("4GiB"))
+	m1.fill(100 * storage.MiB)
+	w := m1.write(m1.mount("data", "rbd"))
+	m1.ceph("osd", "set", "nobackfill")
+	m1.ceph("osd", "set", "norecover")
+	token := m3.prints(`"token": "(\w+)"`, "leave", "--dry-run", "-o", "json")[1]
+	leaving := m3.start("", "holdfast", "leave", "--token", token)
+	m1.holdfast("plan", "cancel", m1.awaitJob(plan.Running))
+	if _, stderr, err := leaving.wait(); err == nil || !strings.Contains(stderr, "this machine stays") {
+		t.Fatalf("%v\n%s", err, stderr)
+	}
+	m1.ceph("osd", "unset", "nobackfill")
+	m1.ceph("osd", "unset", "norecover")
+	m1.awaitJob(plan.Proposed)
+	m1.holdfast("pool", "raise", "--yes")
+	m1.awaitSettled(3, 3, 1)
+
+	t.Log(m3.confirmed("leave"))
+	m1.awaitSettled(2, 2, 0)
+	if s := m1.status(); copiesOf(s) != 3 || hasCheck(s, codes.CopiesFew) {
+		t.Errorf("after the departure: %+v, %+v", s.Pools, s.Checks)
+	}
+	w.stop()
+	m1.verify("/mnt/data", w)
+}
+
 // TestTheOnlyDiskOfAMachineIsReplaced has another machine with two disks, so enough OSDs but too few hosts would remain for a drain. The
 // replacement is cancelled during its drain, and resumed after a power cut.
 func TestTheOnlyDiskOfAMachineIsReplaced(t *testing.T) {
@@ -116,4 +204,18 @@ func TestTheOnlyDiskOfAMachineIsReplaced(t *testing.T) {
 	m1.awaitSettled(3, 3, 1)
 	w.stop()
 	m1.verify(data, w)
+}
+
+// awaitJob returns the ID of a plan in the status. A running one must have reached a stage.
+func (m *machine) awaitJob(phase plan.Phase) (id string) {
+	m.lab.t.Helper()
+	m.await("a plan is "+string(phase), func(s statusapi.Status) bool {
+		for _, j := range s.Verdict.Jobs {
+			if j.Phase == phase && (phase != plan.Running || j.Stage != "") {
+				id = j.Plan
+			}
+		}
+		return id != ""
+	})
+	return id
 }

@@ -2,11 +2,7 @@ package cluster
 
 import (
 	"cmp"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -145,10 +141,6 @@ func (g *growingCluster) spent() (c cost) {
 	}
 	started, _ := os.ReadFile(g.path(g.home + "/programs")) // it appears with the first one
 	c.programs, c.seconds = float64(strings.Count(string(started), "\n")), float64(time.Now().UnixMilli())/1000
-	socket, err := net.Dial("unix", g.path(g.dir+"/run/osd.0.asok")) // the program ceph would cost more than most commands
-	g.lab.must(err)
-	defer socket.Close()
-	var length uint32
 	var counters struct {
 		OSD struct {
 			All    float64 `json:"op"`
@@ -156,8 +148,7 @@ func (g *growingCluster) spent() (c cost) {
 			Both   float64 `json:"op_rw"`
 		} `json:"osd"`
 	}
-	_, err = io.WriteString(socket, `{"prefix": "perf dump", "logger": "osd"}`+"\x00")
-	g.lab.must(cmp.Or(err, binary.Read(socket, binary.BigEndian, &length), json.NewDecoder(socket).Decode(&counters)))
+	g.lab.must(readCounters(g.path(g.dir+"/run/osd.0.asok"), &counters))
 	c.operations, c.writes = counters.OSD.All, counters.OSD.Writes+counters.OSD.Both
 	return c
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,8 +9,8 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
 )
 
-// TestThreeMachines follows the manual: a cluster leaves loopback with mounted volumes, grows to three machines, and survives the loss of
-// the first.
+// TestThreeMachines follows the manual: a cluster leaves loopback with mounted volumes, grows to three machines and has a disk replaced,
+// with one command each, and survives the loss of the first machine.
 func TestThreeMachines(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
@@ -25,21 +26,26 @@ func TestThreeMachines(t *testing.T) {
 	m2.join(token, "--disk", m2.disk("2GiB"))
 	m3.joinRefused("already been used", token)
 	m3.join(m2.invite(), "--disk", m3.disk("2GiB"))
-	m3.await("one copy is not enough", func(s statusapi.Status) bool {
-		return s.Machines.MayFail == 0 && strings.Contains(s.Machines.Summary, "one copy")
-	})
-	m3.await("the pools can have more copies", func(s statusapi.Status) bool { return strings.Contains(s.Verdict.Next, "pool raise") })
-	interrupted := m3.start("", "holdfast", "pool", "raise", "--yes")
-	l.eventually(settleLimit, "the plan runs", func() (bool, string) { return strings.Contains(interrupted.stderr.String(), "running"), "" })
-	interrupted.kill()
-	m2.holdfast("pool", "raise", "--yes")
+	if jobs := m3.status().Verdict.Jobs; len(jobs) == 0 {
+		t.Error("the status shows no job after the join")
+	}
 	m3.awaitSettled(3, 3, 1)
 	// Each machine observes the cluster at its own interval, so m1 can be a few seconds behind m3.
-	m1.await("one raise gave three copies on three machines", func(s statusapi.Status) bool { return s.Machines.DataSurvives == 2 })
+	m1.await("the joins gave three copies on three machines", func(s statusapi.Status) bool { return s.Machines.DataSurvives == 2 })
 	m3.awaitStandbys()
 	if nodes := m2.holdfast("nodes", "list"); strings.Count(nodes, " up ") != 3 {
 		t.Errorf("nodes list:\n%s", nodes)
 	}
+
+	disk := m3.disk("3GiB")
+	l.coordinatesAgents = true
+	m3.startAgentFor(disk, "STATE")
+	t.Log(m3.holdfast("osd", "replace", "2", disk, "--yes"))
+	if osds := strings.Fields(m1.ceph("osd", "ls")); !slices.Equal(osds, []string{"0", "1", "3"}) {
+		t.Errorf("after the replacement, the OSDs are %v", osds)
+	}
+	m3.awaitSettled(3, 3, 1)
+	l.continues("RBD, the joins and the replacement", block1, rbdPause)
 
 	block2, files3 := m2.write(m2.mount("other", "rbd")), m3.write(m3.mount("shared", ""))
 	m1.off()

@@ -39,7 +39,10 @@ func TestTheTutorial(t *testing.T) {
 	}
 	const promised = "machines: 3, and 1 may fail"
 	l.m(3).awaitSettled(3, 3, 1)
-	if !strings.Contains(string(page), promised) || !strings.Contains(status, promised) {
+	if !strings.Contains(status, "job:") {
+		t.Errorf("the status after the last join shows no job:\n%s", status)
+	}
+	if !strings.Contains(string(page), promised) || !strings.Contains(l.m(3).holdfast("status"), promised) {
 		t.Errorf("the page and the status do not both say %q", promised)
 	}
 }

@@ -80,6 +80,34 @@ func TestWebPageReplacesDisksAndBacksUpToUSB(t *testing.T) {
 	}
 }
 
+// TestWebPageMakesOneDiskSafe adds two disks during writes, and uses no command after the start.
+func TestWebPageMakesOneDiskSafe(t *testing.T) {
+	l := newLab(t, 1)
+	nas := l.m(1)
+	nas.up("--disk", nas.disk("6GiB"))
+	data := nas.mount("data", "rbd")
+	w := nas.write(data)
+	l.coordinatesAgents = true
+	nas.startAgentFor(nas.disk("6GiB"), "STATE", nas.disk("6GiB"))
+	k := &diskOwner{owner: newOwner(nas, nil)}
+	for range 2 {
+		k.visit("disks")
+		k.AwaitReloading("Free")
+		k.PressIn("a.use-free", "Free")
+		k.Press("Plan the OSD")
+		k.shows("the pools get more copies")
+		k.approve()
+	}
+	l.eventually(settleLimit, "the start page calls the data safe", func() (bool, string) {
+		k.visit("")
+		text := k.textOf("main")
+		return strings.Contains(text, "Safe") && copiesOf(nas.status()) == 3 && !strings.Contains(text, "Review the plan"), text
+	})
+	l.continues("RBD", w, rbdPause)
+	w.stop()
+	nas.verify(data, w)
+}
+
 func (k *diskOwner) logIn() {
 	k.visit("storage")
 	k.submit("#password", "Log in", "is wrong", "name", "olga", "password", "not the password")

@@ -79,7 +79,7 @@ func recoverStep(r *randomRun, c *choices) func() {
 func (r *randomRun) start(m *machine, kill time.Duration, args ...string) {
 	r.do(holdfastOn(m, append([]string{"up"}, args...)...).killedAfter(kill))
 	if disk := r.spareDisks[m]; disk != nil {
-		m.startAgent(disk.path)
+		m.startAgent(disk.path, disk.other)
 	}
 }
 
@@ -245,6 +245,7 @@ func (r *randomRun) requireCalm(c *choices) {
 // spareDisk is a disk that a machine has got after its start. The test runs the agent for it.
 type spareDisk struct {
 	path   string
+	other  string // for a replacement, which swaps the two
 	hasOSD bool
 }
 
@@ -262,8 +263,8 @@ func addOSDStep(r *randomRun, c *choices) func() {
 	m, kill := r.pickMachine(c, func(m *machine) bool { return !r.hasAddedOSD(m) }), c.lateKillTime()
 	return r.changeCluster(func() {
 		if r.spareDisks[m] == nil {
-			r.spareDisks[m] = &spareDisk{path: m.disk(randomDiskSize)}
-			m.startAgent(r.spareDisks[m].path)
+			r.spareDisks[m] = &spareDisk{path: m.disk(randomDiskSize), other: m.disk(randomDiskSize)}
+			m.startAgent(r.spareDisks[m].path, r.spareDisks[m].other)
 		}
 		disk := r.spareDisks[m]
 		prepare := holdfastOn(m, "osd", "prepare", disk.path, "--keep-copies", "--yes") // so that the OSD can be removed again
@@ -290,6 +291,35 @@ func removeOSDStep(r *randomRun, c *choices) func() {
 		remove := holdfastOn(m, "osd", "remove", id).killedAfter(kill).unless(func() bool { return r.addedOSD(m) == "" })
 		r.do(remove.confirmed())
 		r.spareDisks[m].hasOSD = false
+	})
+}
+
+// replaceWeight leaves replacements to the long runs, because each takes a minute.
+func replaceWeight() int {
+	if tier.IsLong() {
+		return 3
+	}
+	return 0
+}
+
+// replaceOSDStep kills the command, and later the machine's coordinator.
+func replaceOSDStep(r *randomRun, c *choices) func() {
+	r.requireCalm(c)
+	m, kill := r.pickMachine(c, r.hasAddedOSD), c.lateKillTime()
+	return r.changeCluster(func() {
+		disk, id := r.spareDisks[m], r.addedOSD(m)
+		killed := r.spawn(func() {
+			r.sleep(10*time.Second + 3*kill)
+			_, _, _ = m.run("pkill", "-KILL", "--full", "^[^ ]*holdfastd coordinator ") // the machine may have none
+		})
+		r.do(holdfastOn(m, "osd", "replace", id, disk.other).confirmed().killedAfter(kill).unless(func() bool {
+			for s, ok := r.status(m); !ok || len(s.Verdict.Jobs) > 0; s, ok = r.status(m) { // a repeated command is refused meanwhile
+				r.sleep(repeatInterval)
+			}
+			return r.addedOSD(m) == ""
+		}))
+		r.join(killed)
+		disk.path, disk.other = disk.other, disk.path
 	})
 }
 

@@ -29,7 +29,8 @@ func operations() []operation {
 		{"mirror", 3, mirrorStep},
 
 		{"down", 2, downStep}, {"maintenance", 2, maintenanceStep}, {"leave", 1, leaveStep},
-		{"add-osd", 1, addOSDStep}, {"remove-osd", 3, removeOSDStep}, {"rotate-keys", 1, rotateKeysStep}, {"encrypt", 1, encryptStep},
+		{"add-osd", 1, addOSDStep}, {"remove-osd", 3, removeOSDStep}, {"replace-osd", replaceWeight(), replaceOSDStep},
+		{"rotate-keys", 1, rotateKeysStep}, {"encrypt", 1, encryptStep},
 		{"kill", 4, killStep}, {"freeze", 4, freezeStep}, {"power-cut", 4, powerCutStep}, {"cut-cable", 4, cutCableStep},
 		{"change-address", 1, changeAddressStep}, {"fill-system-disk", 2, fillSystemDiskStep}, {"unplug-backup-disk", 2, unplugBackupDiskStep},
 		{"recover", 16, recoverStep},

@@ -113,7 +113,7 @@ func (r *randomRun) isHealthy(m *machine, s statusapi.Status) bool {
 		return false
 	}
 	isComplete := len(r.machines) == 1 || s.Machines != nil && s.Machines.MayFail == 1 && len(s.Machines.Work) == 0
-	return isComplete && !needsConsent.MatchString(commandOf(s.Verdict.Next))
+	return isComplete && len(s.Verdict.Jobs) == 0 && !needsConsent.MatchString(commandOf(s.Verdict.Next))
 }
 
 // commandOf returns the first command in a next step, or "".

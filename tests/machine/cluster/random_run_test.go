@@ -66,6 +66,7 @@ func newRandomRun(t *testing.T, machines int) *randomRun {
 	t.Helper()
 	l := newLab(t, machines)
 	l.addSystemDisks()
+	l.coordinatesAgents = true
 	r := &randomRun{
 		lab: l, history: model.History(filepath.Join(l.dir, "history")), stopped: make(chan struct{}), spareDisks: map[*machine]*spareDisk{},
 	}

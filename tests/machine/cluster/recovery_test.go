@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/codes"
 	"github.com/holdfast-storage/holdfast/pkg/health/statusapi"
@@ -87,8 +88,8 @@ func TestOneOfTwoMachinesWithDisksIsLost(t *testing.T) {
 		return s.Machines.Quorum && s.OSDs.Up == 2 && strings.Contains(s.Verdict.Next, "rescue")
 	})
 	m3.prints("rescue", "nodes", "remove", "m2", "--dry-run")
-	if plan := m3.confirmed("rescue"); strings.Contains(plan, "monitor") {
-		t.Errorf("the rescue changes monitors that have a quorum:\n%s", plan)
+	if shown := m3.confirmed("rescue"); strings.Contains(shown, "monitor") {
+		t.Errorf("the rescue changes monitors that have a quorum:\n%s", shown)
 	}
 	if pgs := m3.ceph("pg", "stat"); strings.Contains(pgs, "peered") {
 		t.Errorf("data is blocked after the rescue: %s", pgs)
@@ -125,8 +126,8 @@ func TestSecondFailures(t *testing.T) {
 	}
 	m2.up()
 	m3.up()
-	if plan := m1.confirmed("rescue"); !strings.Contains(plan, "most coordinators are lost") {
-		t.Errorf("the plan:\n%s", plan)
+	if shown := m1.confirmed("rescue"); !strings.Contains(shown, "most coordinators are lost") {
+		t.Errorf("the plan:\n%s", shown)
 	}
 	m1.awaitSettled(3, 3, 1)
 
@@ -137,7 +138,7 @@ func TestSecondFailures(t *testing.T) {
 	})
 	m2.holdfast("leave", "--cancel")
 	_, _, _ = leaving.wait() // it reports the cancellation
-	m1.followAdvice()
+	m1.holdfast("plan", "approve", m1.awaitJob(plan.Proposed), "--yes")
 	m1.awaitSettled(3, 3, 1)
 	w.stop()
 	m1.verify("/mnt/data", w)
@@ -159,8 +160,8 @@ func TestOldMonitorsReturn(t *testing.T) {
 	m1.off()
 	m2.off()
 	m3.await("it has no quorum", func(s statusapi.Status) bool { return !s.Machines.Quorum })
-	if plan := m3.confirmed("rescue"); !strings.Contains(plan, "are off, and not merely unreachable: m1, m2") {
-		t.Errorf("the plan:\n%s", plan)
+	if shown := m3.confirmed("rescue"); !strings.Contains(shown, "are off, and not merely unreachable: m1, m2") {
+		t.Errorf("the plan:\n%s", shown)
 	}
 	l.continues("RBD after the rescue", w, writeLimit)
 	for _, m := range []*machine{m1, m2} {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -51,9 +52,8 @@ func (c grownCluster) joinOSD(t *testing.T, host string, size storage.Bytes) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = osd.Wait() })
-	until(t, "the supervisor lists the OSD of "+host+" as new", func() bool {
-		fresh, _ := survey.NewOSDs(t.Context(), c.admin.Cluster, c.maps(t))
-		return len(fresh) > 0 && fresh[len(fresh)-1].Host == host
+	until(t, "the supervisor proposes a plan for the OSD of "+host, func() bool {
+		return strings.Contains(c.status(t), "osd."+id+" on "+host+" (plan ")
 	})
 }
 
@@ -72,10 +72,9 @@ func (c grownCluster) status(t *testing.T) string {
 	return out
 }
 
-// raise follows the advice of `holdfast status`, and checks the placement of every pool.
+// raise approves the proposal by `pool raise`, and checks the placement of every pool.
 func (c grownCluster) raise(t *testing.T, want placement.HostSpare) {
 	t.Helper()
-	until(t, "status proposes more copies", func() bool { return strings.Contains(c.status(t), health.RaiseCommand) })
 	t.Log(c.status(t), c.run(t, "plan", "list"), c.run(t, "pool", "raise", "--yes"))
 	c.admin.Settle(t)
 	c.checkSpares(t, want)
@@ -109,9 +108,7 @@ func TestOneCopyGrowsWithEachMachine(t *testing.T) {
 	threeHosts := placement.HostSpare{Data: 2, Writes: 1, Copies: 3, Hosts: 3}
 	c.raise(t, threeHosts)
 	c.joinOSD(t, "m4", 2*storage.GiB)
-	id := c.proposal(t, "change the OSDs")
-	t.Log(c.status(t))
-	c.finish(t, id)
+	c.finish(t, regexp.MustCompile(`plan approve (\w+)`).FindStringSubmatch(c.status(t))[1])
 	c.checkSpares(t, threeHosts)
 	if left := c.maps(t).Weightless(); len(left) > 0 {
 		t.Errorf("these OSDs have no weight: %v", left)

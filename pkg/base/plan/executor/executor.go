@@ -51,6 +51,10 @@ type Progress struct {
 	Mark string `json:"mark,omitempty"`
 	// Held gives the reason why the step is waiting, or "".
 	Held string `json:"held_back,omitempty"`
+	// Stage is set by steps that move data in Ceph. Done and Total then replace the plan's estimate.
+	Stage plan.Stage `json:"stage,omitempty"`
+	// Left is the step's own estimate of its remaining seconds, or 0.
+	Left int64 `json:"left_seconds,omitempty"`
 	// OnlyWaits lets a pause or a cancellation interrupt the step at this report.
 	OnlyWaits bool `json:"-"`
 }
@@ -117,10 +121,11 @@ type Executor struct {
 	Paused func() bool
 	// Watch receives every change of the status. It may be nil.
 	Watch func(Status)
+	// ProgressInterval is how often progress goes to the journal. 0 means defaultProgressInterval.
+	ProgressInterval time.Duration
 }
 
-// progressInterval is how often progress goes to the journal.
-const progressInterval = 10 * time.Second
+const defaultProgressInterval = 10 * time.Second
 
 // Run runs the remaining steps of the plan, and returns nil once all steps are verified.
 //
@@ -197,6 +202,7 @@ type run struct {
 	index         int
 	lastJournaled time.Time // when progress was last journalled
 	mark          string    // the mark that was last journalled
+	stage         plan.Stage
 	interrupt     context.CancelFunc
 	halted        error // the result of halt, if that has interrupted the step
 }
@@ -236,7 +242,7 @@ func (r *run) step(ctx context.Context) error {
 }
 
 // progress passes every progress report to the watcher. It writes the report to the journal only periodically, and whenever the mark
-// changes. If that write fails, the step fails when it writes its next record.
+// or the stage changes. If that write fails, the step fails when it writes its next record.
 func (r *run) progress(p Progress) {
 	if p.OnlyWaits && r.halted == nil {
 		r.halted = r.halt(r.journal, r.index, false, false)
@@ -250,8 +256,8 @@ func (r *run) progress(p Progress) {
 	if r.lastJournaled.IsZero() {
 		r.lastJournaled = now
 	}
-	if now.Sub(r.lastJournaled) >= progressInterval || p.Mark != r.mark {
-		r.lastJournaled, r.mark = now, p.Mark
+	if now.Sub(r.lastJournaled) >= cmp.Or(r.ProgressInterval, defaultProgressInterval) || p.Mark != r.mark || p.Stage != r.stage {
+		r.lastJournaled, r.mark, r.stage = now, p.Mark, p.Stage
 		_ = r.append(r.journal, Record{Event: StepProgress, Step: r.index, Progress: &p})
 	}
 }

@@ -58,6 +58,13 @@ type Status struct {
 	Note string `json:"note,omitempty"`
 	// Ahead holds the forecast based on the durations of finished steps. It is nil until such a forecast is available.
 	Ahead *Forecast `json:"ahead,omitempty"`
+
+	// The coordinators add these fields, because their lists omit the steps. Done and Total are the result of Bytes.
+	Done  storage.Bytes `json:"done_bytes,omitempty"`
+	Total storage.Bytes `json:"total_bytes,omitempty"`
+	// Expands is set if the plan runs other plans as its stages, and IsStage for such a plan.
+	Expands bool `json:"expands,omitempty"`
+	IsStage bool `json:"is_stage,omitempty"`
 }
 
 // StatusOf derives the status from a journal. A step that restarts after a crash still shows its last reported progress.
@@ -114,6 +121,9 @@ func (s *Status) remainingSeconds(p plan.Plan, rate storage.Bytes) int64 {
 	for i := s.Step; i < len(p.Steps); i++ {
 		bytes, planned = bytes+p.Steps[i].Sync, planned+p.Steps[i].Forecast
 	}
+	if s.Step < len(p.Steps) && s.Progress.Left > 0 {
+		return planned - p.Steps[s.Step].Forecast + s.Progress.Left
+	}
 	if s.Step < len(p.Steps) && s.Progress.Total > 0 {
 		step := p.Steps[s.Step]
 		done := float64(s.Progress.Done) / float64(s.Progress.Total)
@@ -133,6 +143,8 @@ func (s Status) Bytes(p plan.Plan) (done, total storage.Bytes) {
 		switch {
 		case i < s.Step:
 			done += step.Sync
+		case i == s.Step && s.Progress.Stage != "":
+			done, total = done+s.Progress.Done, total-step.Sync+s.Progress.Total
 		case i == s.Step && s.Progress.Total > 0:
 			done += storage.Bytes(float64(step.Sync) * min(1, float64(s.Progress.Done)/float64(s.Progress.Total)))
 		}
@@ -158,6 +170,9 @@ func (s Status) String() string {
 		return fmt.Sprintf("all %d steps are done", s.Steps)
 	}
 	text := fmt.Sprintf("step %d/%d %s", s.Step+1, s.Steps, s.What)
+	if s.Progress.Stage != "" && s.Total > 0 {
+		text += fmt.Sprintf(": %s, %s of %s,", s.Progress.Stage, s.Done, s.Total)
+	}
 	if s.Progress.Total > 0 {
 		text += fmt.Sprintf(" %.0f %%", 100*float64(s.Progress.Done)/float64(s.Progress.Total))
 	}

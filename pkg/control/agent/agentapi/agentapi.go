@@ -50,7 +50,9 @@ type OSDRequest struct {
 	Why     string `json:"why,omitempty"`     // for remove and replace: the OSD's problem, shown to the approver
 	DryRun  bool   `json:"dry_run,omitempty"` // do not store the plan
 
-	// Expand lets the plan of prepare continue until the pools use the disk. With KeepCopies, the disk only adds space.
+	MoreDisks []string `json:"more_disks,omitempty"` // for prepare: further disks, named like Disk
+	// Expand lets the coordinators move the data, and the plan of prepare continue until the pools use the disk. With KeepCopies, the disk
+	// only adds space.
 	Expand     bool `json:"expand,omitempty"`
 	KeepCopies bool `json:"keep_copies,omitempty"`
 

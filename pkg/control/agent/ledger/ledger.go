@@ -257,14 +257,22 @@ func (l Ledger) Resume(id plan.ID) error {
 	return journal.Resume(l.Dir, e.Plan.ID)
 }
 
-// Again records that a stopped, paused or cancelled plan should run. It returns fault.Busy while another process has the journal open.
-func (l Ledger) Again(id plan.ID, now time.Time) error {
+// Again records that a stopped, paused or cancelled plan should run. It skips the coordinators' steps among the first done ones, which
+// they have verified. It returns fault.Busy while another process has the journal open.
+func (l Ledger) Again(id plan.ID, now time.Time, done int) error {
 	j, err := journal.Open(l.Dir, id)
 	if err != nil {
 		return err
 	}
-	verified, _ := executor.Reached(j.Records())
-	return errors.Join(j.Append(executor.Record{Event: executor.Again, Step: verified, At: now.UTC()}), j.Close())
+	steps := j.Plan().Steps
+	next, _ := executor.Reached(j.Records())
+	for ; err == nil && next < min(done, len(steps)) && steps[next].Executor != "node"; next++ {
+		err = j.Append(executor.Record{Event: executor.StepVerified, Step: next, At: now.UTC()})
+	}
+	if err == nil {
+		err = j.Append(executor.Record{Event: executor.Again, Step: next, At: now.UTC()})
+	}
+	return errors.Join(err, j.Close())
 }
 
 // Paused reports whether a pause was requested.

@@ -222,14 +222,16 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 			return plan.Plan{}, err
 		}
 	}
+	if successor, moves := map[string]*osd.Request{"remove": nil, "replace": &request, agentapi.NewDisk: &request}[r.Do]; moves {
+		if p, isPlanned, err := o.planMove(ctx, n, r, successor); isPlanned {
+			return p, err
+		}
+	}
 	switch r.Do {
 	case agentapi.RemoveWithoutDB:
 		return n.LostDBPlan(ctx)
 	case "prepare":
-		if r.Expand {
-			return o.planExpansion(ctx, n, request, r.KeepCopies)
-		}
-		return n.NewPlan(ctx, request)
+		return o.planNewOSDs(ctx, n, r, request)
 	case "adopt":
 		return n.AdoptPlan(ctx, request.Disk)
 	case "grow":
@@ -243,6 +245,21 @@ func (o *OSDs) Plan(ctx context.Context, r agentapi.OSDRequest) (plan.Plan, erro
 	default:
 		return plan.Plan{}, fault.New(fault.Invalid, "unknown operation %q for an OSD", r.Do)
 	}
+}
+
+func (o *OSDs) planNewOSDs(ctx context.Context, n *osd.Node, r agentapi.OSDRequest, first osd.Request) (plan.Plan, error) {
+	requests := []osd.Request{first}
+	for _, r.Disk = range r.MoreDisks {
+		next, err := describeNewOSD(ctx, n, r)
+		if err != nil {
+			return plan.Plan{}, err
+		}
+		requests = append(requests, next)
+	}
+	if r.Expand {
+		return o.planExpansion(ctx, n, requests, r.KeepCopies)
+	}
+	return n.NewPlan(ctx, requests...)
 }
 
 // describeNewOSD resolves the disks that a request names, and decides on the encryption.

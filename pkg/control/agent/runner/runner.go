@@ -79,8 +79,12 @@ func (m *Machine) Run(ctx context.Context, id plan.ID, watch func(executor.Statu
 		Cancelled: func() bool { return m.Ledger.Cancelled(id) }, Paused: func() bool { return m.Ledger.Paused(id) },
 	}
 	own := p
-	if expansion.Includes(p) { // the coordinators run that step, and journal it
-		own.Steps = p.Steps[:len(p.Steps)-1]
+	if last := len(p.Steps) - 1; last >= 0 && expansion.IsStep(p.Steps[last]) { // the coordinators run that step, and journal it
+		own.Steps = p.Steps[:last]
+	}
+	if next, _ := executor.Reached(j.Records()); next < len(own.Steps) && expansion.IsStep(p.Steps[next]) { // see ledger.Ledger.Again
+		pause := executor.Record{Event: executor.Paused, Step: next, At: time.Now().UTC()}
+		return errors.Join(executor.ErrPaused, j.Append(pause))
 	}
 	if err := errors.Join(e.Run(ctx, own, m.wrapJournal(ctx, stacks, j)), clearSpeedLimits(p, stacks)); err != nil {
 		return fmt.Errorf("plan %s: %w", id, err)
@@ -135,6 +139,16 @@ func (m *Machine) prepare(ctx context.Context, stacks *stacksteps.Machine, j *jo
 
 // Fits returns fault.Precondition if a disk of the plan cannot join the stack because of its sector size.
 func (m *Machine) Fits(ctx context.Context, p plan.Plan) error { return m.stacks(nil).Fits(ctx, p) }
+
+// Degraded returns the value of layout.Change.Degraded for a stack.
+func (m *Machine) Degraded(s stack.Stack) []int {
+	missing := make([]int, len(s.Arrays))
+	for i, a := range s.Arrays {
+		found, _ := m.stacks(nil).MD.Find(a.UUID) // no plan runs on an array that is stopped
+		missing[i] = found.Degraded
+	}
+	return missing
+}
 
 // Sector returns the largest logical sector size that a replacement disk for the stack may have.
 func (m *Machine) Sector(s stack.Stack) (storage.Bytes, error) { return m.stacks(nil).Sector(s) }

@@ -1,18 +1,23 @@
 package runner_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan/journal"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/ledger"
 	"github.com/holdfast-storage/holdfast/pkg/control/agent/runner"
+	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/disk"
 	"github.com/holdfast-storage/holdfast/pkg/disk/disktest"
 	"github.com/holdfast-storage/holdfast/pkg/disk/raid/layout"
@@ -53,5 +58,32 @@ func TestAStackWhoseDisksAreNotThereIsDownOnceItWasMade(t *testing.T) {
 	}
 	if err := m.BringUp(t.Context(), p); !errors.Is(err, fault.Precondition) || !strings.Contains(err.Error(), "reconnect disk D1, D2") {
 		t.Errorf("it was made: %v", err)
+	}
+}
+
+// doneStep has already taken effect.
+type doneStep struct{}
+
+func (doneStep) Check(context.Context) (executor.State, error) { return executor.Done, nil }
+func (doneStep) Do(context.Context) error                      { return nil }
+func (doneStep) Verify(context.Context) error                  { return nil }
+
+func TestANodeContinuesOnlyAfterTheCoordinatorsStep(t *testing.T) {
+	own := plan.Step{Kind: "own", Executor: "node"}
+	p, err := expansion.Extend(plan.Plan{Subject: "osd 1", Steps: []plan.Step{own, own}}, 1, expansion.Consent{}, pools.Outlook{})
+	records := ledger.Ledger{Dir: t.TempDir(), Fresh: func(plan.Plan) error { return nil }}
+	if err := errors.Join(err, records.Approve(p, p.Token())); err != nil {
+		t.Fatal(err)
+	}
+	ran := 0
+	m := &runner.Machine{Ledger: records, More: executor.Registry{"own": func(plan.Step, func(executor.Progress)) (executor.Step, error) {
+		ran++
+		return doneStep{}, nil
+	}}}
+	for verified, want := range []error{executor.ErrPaused, executor.ErrPaused, nil} {
+		err := errors.Join(records.Again(p.ID, time.Now(), verified), m.Run(t.Context(), p.ID, nil))
+		if !errors.Is(err, want) || ran != max(1, verified) {
+			t.Fatalf("%d steps are verified: %d have run, %v", verified, ran, err)
+		}
 	}
 }

@@ -93,7 +93,7 @@ func (u *Uplink) order(ctx context.Context, p plan.Plan, local []agentapi.Plan) 
 	if at < 0 || !needsResume(local[at]) {
 		return nil
 	}
-	return u.sendOrder(ctx, agent.Order{Term: u.work.term, Do: agentapi.Resume, ID: p.ID})
+	return u.sendOrder(ctx, agent.Order{Term: u.work.term, Do: agentapi.Resume, ID: p.ID, Done: u.work.step})
 }
 
 // needsResume reports whether a local plan needs a resume order to continue.

@@ -151,3 +151,53 @@ func (c *Client) PolicySpecs(ctx context.Context) (map[string][]byte, error) {
 	}
 	return specs, err
 }
+
+// Propose submits a plan without steps for a node. The state is the one that it was computed from.
+func (c *Client) Propose(ctx context.Context, p plan.Plan, state []byte) (*v1.Plan, error) {
+	data, err := json.Marshal(p)
+	if err != nil {
+		return nil, fmt.Errorf("encode plan %s: %w", p.ID, err)
+	}
+	return Call(ctx, c, func(ctx context.Context, api Member, o ...CallOption) (*v1.Plan, error) {
+		if _, err := api.SetSubject(ctx, &v1.SetSubjectRequest{Subject: p.Subject, State: state}, o...); err != nil {
+			return nil, err
+		}
+		return api.ProposePlan(ctx, &v1.ProposePlanRequest{Plan: data}, o...)
+	})
+}
+
+// Body returns an unfinished plan with its steps.
+func (c *Client) Body(ctx context.Context, id string) (p plan.Plan, _ error) {
+	m, err := c.Plan(ctx, id)
+	if err == nil {
+		p, err = plan.Parse(m.GetPlan())
+	}
+	if err != nil {
+		return p, fmt.Errorf("read plan %s: %w", id, err)
+	}
+	return p, nil
+}
+
+// Approve approves a plan, unless a policy already has.
+func (c *Client) Approve(ctx context.Context, m *v1.Plan) error {
+	if PhaseOf(m) != plan.Proposed {
+		return nil
+	}
+	r := &v1.ChangePlanRequest{Id: m.GetId(), Verb: v1.ChangePlanRequest_VERB_APPROVE, Token: m.GetToken()}
+	if _, err := c.ChangePlan(ctx, r); err != nil {
+		return fmt.Errorf("approve plan %s: %w", m.GetId(), err)
+	}
+	return nil
+}
+
+// Drop withdraws a proposal, or cancels and abandons a plan. It returns fault.Busy until a running step has stopped.
+func (c *Client) Drop(ctx context.Context, id string) error {
+	m, err := c.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: v1.ChangePlanRequest_VERB_CANCEL})
+	if err == nil && (PhaseOf(m) != plan.Cancelled || m.GetApproved() != nil) {
+		_, err = c.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: v1.ChangePlanRequest_VERB_ABANDON})
+	}
+	if err != nil && !errors.Is(err, fault.Precondition) { // it is already over
+		return fmt.Errorf("end plan %s: %w", id, err)
+	}
+	return nil
+}

@@ -17,6 +17,8 @@ type Change struct {
 	// Connected is true if the new disks in Replace are already attached. In that case, either the old disks have been removed or there are
 	// enough bays for both.
 	Connected bool
+	// Degraded counts the members that each slice lacks now. A replacement restores one, because it cannot run while others are missing.
+	Degraded []int
 }
 
 // Replacement is a disk that replaces another.
@@ -58,7 +60,8 @@ func (l Layout) Grow(c Change, rate storage.Bytes) (Layout, Step, error) {
 		return l, Step{}, fault.New(fault.Invalid, "the sync rate must be a positive number of bytes per second, not %d", rate)
 	}
 	w := &stepPlanner{
-		Layout: l.clone(), connected: c.Connected, step: Step{Before: l.Capacity(), Redundancy: l.Survives(), Operations: []Operation{}},
+		Layout: l.clone(), connected: c.Connected, degraded: slices.Clone(c.Degraded),
+		step: Step{Before: l.Capacity(), Redundancy: l.SurvivesDegraded(c.Degraded), Operations: []Operation{}},
 	}
 	var err error
 	switch {
@@ -84,7 +87,8 @@ func (l Layout) Grow(c Change, rate storage.Bytes) (Layout, Step, error) {
 // stepPlanner is a layout during the planning of a step.
 type stepPlanner struct {
 	Layout
-	connected bool // see Change.Connected
+	connected bool  // see Change.Connected
+	degraded  []int // see Change.Degraded
 	step      Step
 }
 
@@ -175,11 +179,15 @@ func (w *stepPlanner) swap(old, fresh Disk) error {
 			kind = OpRecover
 		}
 		s.Members[at] = fresh.ID
+		isLost := i < len(w.degraded) && w.degraded[i] > 0
 		w.addOperation(Operation{
 			Kind: kind, Slice: i + 1, From: s.Level, To: s.Level, Members: len(s.Members), Sync: s.Size, Passes: 1,
-			Joins: []string{fresh.ID}, Leaves: old.ID,
-			Survives: survives, WriteHole: !hot && s.Level.hasWriteHole(),
+			Joins: []string{fresh.ID}, Leaves: old.ID, IsLost: isLost,
+			Survives: survives, WriteHole: (!hot || isLost) && s.Level.hasWriteHole(),
 		})
+		if isLost {
+			w.degraded[i]--
+		}
 	}
 	if !hot {
 		w.step.Notes = append(w.step.Notes, "no bay is free: the old disk is taken out before the new one is in sync")
@@ -308,6 +316,9 @@ func (w *stepPlanner) newSlice(number int, s Slice) Operation {
 
 // addOperation appends an operation and updates the step's totals.
 func (w *stepPlanner) addOperation(op Operation) {
+	if slices.ContainsFunc(w.degraded, func(missing int) bool { return missing > 0 }) {
+		op.Survives = min(op.Survives, w.SurvivesDegraded(w.degraded))
+	}
 	w.step.Operations = append(w.step.Operations, op)
 	w.step.Sync += op.Sync
 	w.step.Passes += op.Passes

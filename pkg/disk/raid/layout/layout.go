@@ -200,6 +200,15 @@ func (l Layout) Survives() int {
 	return least
 }
 
+// SurvivesDegraded is Survives for slices that lack these numbers of members.
+func (l Layout) SurvivesDegraded(missing []int) int {
+	least := l.Survives()
+	for i, n := range missing[:min(len(missing), len(l.Slices))] {
+		least = min(least, max(0, l.Slices[i].Survives()-n))
+	}
+	return least
+}
+
 // usable returns the space available to slices on a disk of the given size.
 func (p Policy) usable(size storage.Bytes) storage.Bytes {
 	size = max(0, size-p.Reserve)

@@ -29,6 +29,7 @@ type Operation struct {
 	// Joins lists the disks that join the array, in order. Leaves names the disk that is being replaced.
 	Joins  []string `json:"joins,omitempty"`
 	Leaves string   `json:"leaves,omitempty"`
+	IsLost bool     `json:"lost,omitempty"` // the member that leaves is already missing
 	// Survives counts how many disks the slice can lose during the operation without losing existing data.
 	Survives  int  `json:"redundancy"`
 	WriteHole bool `json:"write_hole,omitempty"`
@@ -49,6 +50,9 @@ func (o Operation) String() string {
 	case OpReshape:
 		return fmt.Sprintf("reshape slice %d: %s to %s of %d, %s", o.Slice, o.From, o.To, o.Members, o.Sync.Decimal())
 	case OpReplace:
+		if o.IsLost {
+			return fmt.Sprintf("rebuild the missing member of slice %d (%s of %d), %s", o.Slice, o.To, o.Members, o.Sync.Decimal())
+		}
 		return fmt.Sprintf("replace a member of slice %d (%s of %d) while it serves, %s", o.Slice, o.To, o.Members, o.Sync.Decimal())
 	default:
 		return fmt.Sprintf("recover slice %d: %s of %d, %s", o.Slice, o.To, o.Members, o.Sync.Decimal())

@@ -17,6 +17,34 @@ type Verdict struct {
 	// +optional
 	// +listType=atomic
 	Findings []Finding `json:"findings,omitempty"`
+	// Jobs are the unfinished plans that change disks or pools, with their progress.
+	//
+	// +optional
+	// +listType=atomic
+	Jobs []Job `json:"jobs,omitempty"`
+}
+
+// Job is an unfinished plan. Its fields are those of `holdfast status -o json`.
+type Job struct {
+	Plan  string `json:"plan"`
+	What  string `json:"what"`
+	Phase string `json:"phase"`
+	// Stage is one of: adding copies, moving copies, changing PGs, balancing.
+	//
+	// +optional
+	Stage string `json:"stage,omitempty"`
+	Done  int64  `json:"done_bytes"`
+	Total int64  `json:"total_bytes"`
+	// +optional
+	Rate int64 `json:"rate_bytes_per_second,omitempty"`
+	// +optional
+	Left int64 `json:"left_seconds,omitempty"`
+	// Waits is the reason why the job makes no progress.
+	//
+	// +optional
+	Waits string `json:"waits,omitempty"`
+	// Text has all of that in one line.
+	Text string `json:"text"`
 }
 
 // Finding is one part of the verdict.

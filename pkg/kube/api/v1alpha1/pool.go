@@ -152,6 +152,10 @@ type PoolStatus struct {
 	FailureDomain string `json:"failureDomain,omitempty"`
 	// +optional
 	DeviceClass string `json:"deviceClass,omitempty"`
+	// AutomaticCopies is true if new disks give the pool more copies without an approval, because its spec leaves them to the operator.
+	//
+	// +optional
+	AutomaticCopies bool `json:"automaticCopies,omitempty"`
 	// ObservedGeneration is the object's generation when the pool last matched it or a plan was created for it.
 	//
 	// +optional

@@ -19,8 +19,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/objectbucket"
@@ -159,3 +162,14 @@ func OnClaims(up, count int, pools ...string) (observe.Observation, []v1alpha1.D
 	}
 	return seen, []v1alpha1.DeviceSet{{Name: "main", Count: count}}
 }
+
+// InlinePlans runs the changes of pools without coordinators.
+type InlinePlans struct{ Cluster ceph.Cluster }
+
+// Run runs a plan to its end.
+func (i InlinePlans) Run(ctx context.Context, _ string, p plan.Plan) error {
+	return admin.RunPoolPlan(ctx, i.Cluster, p)
+}
+
+// Await has nothing to wait for.
+func (InlinePlans) Await(context.Context, string) error { return nil }

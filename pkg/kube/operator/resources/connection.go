@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/approval"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
@@ -34,6 +35,7 @@ type Connection struct {
 	Monitors []string
 	// PlacementStatus describes the active placement plan, or returns "". Pools are not changed while one runs.
 	PlacementStatus func(ctx context.Context) (string, error)
+	Plans           PoolPlans
 }
 
 // Connect connects to the Ceph cluster of a namespace, once it is ready for pools.
@@ -102,6 +104,7 @@ func (c *Controller) Connect(ctx context.Context, namespace string) (*Connection
 	s.PlacementStatus = func(ctx context.Context) (string, error) {
 		return c.PlacementProgress(ctx, id, known.Monitors, namespace)
 	}
+	s.Plans = raftPlans(func() (*coordinatorapi.Client, error) { return identity.DialCoordinators(id, known.Monitors) })
 	s.Cluster, err = c.Dialer.Dial(ctx, to, as)
 	return s, err
 }

@@ -30,6 +30,7 @@ func TestTwoCopiesOnEachOfTwoHostsInRealCeph(t *testing.T) {
 		Cluster: rawadmin.Of(t, ceph).Cluster, Observed: operatortest.WithOSDs(operatortest.Observed("a"), "", "", "", "", ""),
 		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	w := poolSpec{name: "pairs", share: 1, spec: &v1alpha1.PoolSpec{
 		FailureDomain: "host", Replicated: &v1alpha1.ReplicatedSpec{Size: 4},
 		Parameters: map[string]v1alpha1.Parameter{"pg_num_min": "8", "pg_num_max": "16", "target_size_ratio": "0.25"},

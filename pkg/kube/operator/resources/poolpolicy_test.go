@@ -26,6 +26,7 @@ func TestManyPoolsFitOnThreeOSDsInRealCeph(t *testing.T) {
 		Cluster: rawadmin.Of(t, ceph).Cluster, Observed: operatortest.WithOSDs(operatortest.Observed("a"), "", "", ""),
 		PlacementStatus: func(context.Context) (string, error) { return "", nil },
 	}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	ceph.Commands(t, "config set mon mon_allow_pool_delete true", "fs fail cephfs", "fs rm cephfs --yes-i-really-mean-it")
 	for _, name := range []string{config.PoolRBD, config.PoolRecords, config.PoolMeta, config.PoolData} {
 		ceph.Tool(t, "ceph", "osd", "pool", "rm", name, name, "--yes-i-really-really-mean-it")

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -37,6 +36,7 @@ type poolSpec struct {
 	generation int64
 	// wasRooks is set if the resource was converted for a pool of Rook.
 	wasRooks bool
+	isNew    bool // this attempt has created the pool
 }
 
 func isTakenOver(object client.Object) bool {
@@ -66,12 +66,8 @@ func (w poolSpec) copyLimit() storage.Bytes {
 	return MaxUnapprovedCopy
 }
 
-const (
-	// MaxUnapprovedCopy is the largest amount of data that Ceph may copy without approval.
-	MaxUnapprovedCopy = storage.GiB
-	// poolChangeTimeout limits how long one attempt waits for data to be copied. The next attempt continues the change.
-	poolChangeTimeout = 20 * time.Second
-)
+// MaxUnapprovedCopy is the largest amount of data that Ceph may copy without approval.
+const MaxUnapprovedCopy = storage.GiB
 
 // PendingChange is a change to a pool that cannot be applied yet. If it has a token, it is waiting for approval. Otherwise it is waiting
 // for more failure domains. The pool keeps working in the meantime.
@@ -118,6 +114,8 @@ func (s *Connection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.P
 		return w.last, errors.Join(refused, err, seenErr)
 	}
 	now.Plan, now.Reasons, now.ObservedGeneration = change, reasons, w.generation
+	// On two hosts, a third copy would share a host with another one.
+	now.AutomaticCopies = s.followsDisks(w) && !w.isOnlyTakenOver() && (s.namedDomain(w) != "host" || now.Size == 1)
 	if last := w.last; last != nil {
 		if len(reasons) == 0 || change != nil {
 			now.Reasons = last.Reasons
@@ -195,7 +193,10 @@ func (s *Connection) reconcilePools(
 func (s *Connection) changePool(ctx context.Context, w poolSpec) (reasons []string, waits *v1alpha1.PlanStatus, err error) {
 	for fresh := true; fresh && waits == nil; {
 		var p *plan.Plan
-		if p, fresh, err = s.planPool(ctx, w); err != nil || p == nil {
+		if p, fresh, err = s.planPool(ctx, w); err == nil && p == nil && !w.isNew {
+			err = s.Plans.Await(ctx, w.name)
+		}
+		if err != nil || p == nil {
 			return reasons, nil, err
 		}
 		if err = s.admitPlan(ctx, w, *p, fresh); err != nil {
@@ -204,7 +205,7 @@ func (s *Connection) changePool(ctx context.Context, w poolSpec) (reasons []stri
 		if waits, err = s.runOrAwaitApproval(ctx, w, *p, fresh); err != nil {
 			return reasons, nil, err
 		}
-		reasons = append(reasons, p.Notes...)
+		reasons, w.isNew = append(reasons, p.Notes...), true
 	}
 	return reasons, waits, nil
 }
@@ -229,40 +230,42 @@ func (s *Connection) admitPlan(ctx context.Context, w poolSpec, p plan.Plan, fre
 	return admin.AllowSingleCopy(ctx, s)
 }
 
-// ErrChangeInProgress reports a change of a pool that takes longer than one attempt. The next attempt continues it.
-var ErrChangeInProgress = errors.New("the change is in progress")
-
-// runOrAwaitApproval runs a plan, or returns it if it needs approval first.
+// runOrAwaitApproval runs a plan, or returns it if it needs approval first. A new pool has no data, and needs no coordinator.
 func (s *Connection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.Plan, fresh bool) (*v1alpha1.PlanStatus, error) {
-	if fresh {
+	if fresh || w.isNew && p.Steps[0].Kind == pools.KindRaise {
 		return nil, admin.RunPoolPlan(ctx, s, p)
 	}
-	var to struct { // the token covers the target state, so it stays valid after a partial run
-		Name string      `json:"name"`
-		To   pools.State `json:"to"`
-	}
-	if err := json.Unmarshal(p.Steps[0].Args, &to); err != nil {
-		return nil, fmt.Errorf("read the plan for pool %s: %w", w.name, err)
-	}
+	to := targetOf(p)
 	token, err := approval.TokenOf(to)
 	if err != nil {
 		return nil, err
 	}
-	risky := p.Steps[0].Kind == pools.KindMinSizeOne || onlyReducesPGs(p)
-	unrequested := w.wasRooks && w.generation == 1 // the take-over itself changes no pool
-	if (risky || unrequested || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
-		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Size: to.To.Size, Reasons: p.Notes}, nil
-	}
-	if under, err := s.PlacementStatus(ctx); err != nil || under != "" {
-		return nil, cmp.Or(err, fault.New(fault.Precondition, "%s is postponed until data movement has finished: %s", p.Steps[0].What, under))
-	}
 	limited, cancel := context.WithTimeout(ctx, poolChangeTimeout)
 	defer cancel()
-	err = admin.RunPoolPlan(limited, s, p)
-	if limited.Err() != nil && ctx.Err() == nil {
-		return nil, fault.New(fault.Precondition, "%w: %s", ErrChangeInProgress, p.Steps[0].What)
+	under, unknown := s.PlacementStatus(limited)
+	if under != "" && p.Steps[0].Kind == pools.KindRaise && w.copyLimit() == 0 && w.last.AutomaticCopies { // the expansion adds the copies
+		return nil, nil
 	}
-	return nil, err
+	risky := p.Steps[0].Kind == pools.KindMinSizeOne || onlyReducesPGs(p)
+	if (risky || w.isOnlyTakenOver() || p.Sync > w.copyLimit()) && !slices.Contains(w.approved, token) {
+		return &v1alpha1.PlanStatus{What: p.Steps[0].What, Copies: p.Sync.String(), Token: token, Size: to.To.Size, Reasons: p.Notes}, nil
+	}
+	if unknown != nil || under != "" {
+		return nil, cmp.Or(unknown,
+			fault.New(fault.Precondition, "%s is postponed until data movement has finished: %s", p.Steps[0].What, under))
+	}
+	return nil, s.Plans.Run(ctx, w.name, p)
+}
+
+// isOnlyTakenOver reports whether the spec is still that of a take-over, which itself changes no pool.
+func (w poolSpec) isOnlyTakenOver() bool { return w.wasRooks && w.generation == 1 }
+
+// followsDisks reports whether the specs leave a pool's copies to the operator.
+func (s *Connection) followsDisks(w poolSpec) bool {
+	own, _ := policyOf(w.spec) // the policies function has already returned these errors
+	cluster, _ := readPolicy(s.clusterPolicy)
+	domain := s.namedDomain(w)
+	return !own.NamesCopies() && !cluster.NamesCopies() && (domain == "" || domain == "host" || domain == "osd" && own.Domain == "")
 }
 
 // planPool plans the next change to a pool, or returns nil if none is needed. fresh is true if the pool does not exist yet.
@@ -282,12 +285,7 @@ func (s *Connection) planPool(ctx context.Context, w poolSpec) (p *plan.Plan, fr
 	if !errors.Is(err, fault.Exists) {
 		return &created, true, err
 	}
-	named, err := pools.Named(w.name, own.Class, policies)
-	if err != nil {
-		return nil, false, err
-	}
-	domain := s.namedDomain(w)
-	follows := !named && !own.NamesCopies() && (domain == "" || domain == "host" || domain == "osd" && own.Domain == "")
+	domain, follows := s.namedDomain(w), s.followsDisks(w)
 	if follows {
 		created, _, err = keeper.Plan(ctx, &coordinatorv1.PlanPoolRequest{Name: w.name, Raise: true}, policies)
 		enough := errors.Is(err, fault.Precondition) // the pool already has as many copies as the disks allow

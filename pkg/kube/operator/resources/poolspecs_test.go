@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/approval"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/operatortest"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -27,6 +28,7 @@ func changing(t *testing.T, from int, bytes storage.Bytes) plan.Plan {
 
 func TestMuchDataMovesOnlyWhenAPersonApproves(t *testing.T) {
 	s := &Connection{Cluster: cephtest.NewFake().Connect(), PlacementStatus: func(context.Context) (string, error) { return "", nil }}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms"}, changing(t, 1, 5*storage.TiB), false)
 	if err != nil || waits == nil || waits.Copies != "5 TiB" {
 		t.Fatalf("%+v, %v", waits, err)
@@ -51,6 +53,7 @@ func TestMuchDataMovesOnlyWhenAPersonApproves(t *testing.T) {
 
 func TestMinSizeOneNeedsApprovalAlsoWithoutData(t *testing.T) {
 	s := &Connection{Cluster: cephtest.NewFake().Connect(), PlacementStatus: func(context.Context) (string, error) { return "", nil }}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	p := changing(t, 4, 0)
 	p.Steps[0].Kind = pools.KindMinSizeOne
 	if waits, err := s.runOrAwaitApproval(t.Context(), poolSpec{name: "vms"}, p, false); err != nil || waits == nil || waits.Token == "" {
@@ -62,6 +65,7 @@ func TestNewDisksChangeNoPoolUnasked(t *testing.T) {
 	s := &Connection{
 		Cluster: cephtest.NewFake().Connect(), PlacementStatus: func(context.Context) (string, error) { return "plan 1 is running", nil },
 	}
+	s.Plans = operatortest.InlinePlans{Cluster: s}
 	w := poolSpec{name: "vms", generation: 2, last: &v1alpha1.PoolStatus{ObservedGeneration: 2}}
 	waits, err := s.runOrAwaitApproval(t.Context(), w, changing(t, 2, storage.MiB), false)
 	if err != nil || waits == nil {
@@ -71,6 +75,18 @@ func TestNewDisksChangeNoPoolUnasked(t *testing.T) {
 	if _, err := s.runOrAwaitApproval(t.Context(), w, changing(t, 2, storage.MiB), false); err == nil ||
 		!strings.Contains(err.Error(), "is postponed until data movement has finished: plan 1 is running") {
 		t.Errorf("beside another plan: %v", err)
+	}
+}
+
+func TestAPoolLeavesItsCopiesToARunningExpansion(t *testing.T) {
+	s := &Connection{PlacementStatus: func(context.Context) (string, error) { return "plan 1 is running", nil }}
+	p := changing(t, 2, storage.TiB)
+	p.Steps[0].Kind = pools.KindRaise
+	for _, automatic := range []bool{true, false} {
+		w := poolSpec{name: "vms", generation: 2, last: &v1alpha1.PoolStatus{ObservedGeneration: 2, AutomaticCopies: automatic}}
+		if waits, err := s.runOrAwaitApproval(t.Context(), w, p, false); err != nil || (waits == nil) != automatic {
+			t.Errorf("automatic is %t: %+v, %v", automatic, waits, err)
+		}
 	}
 }
 

@@ -593,6 +593,9 @@ spec:
               pool:
                 description: PoolStatus is the observed state of a pool, and the plan that would bring it to the desired state.
                 properties:
+                  automaticCopies:
+                    description: AutomaticCopies is true if new disks give the pool more copies without an approval, because its spec leaves them to the operator.
+                    type: boolean
                   deviceClass:
                     type: string
                   failureDomain:
@@ -5966,6 +5969,48 @@ spec:
                       type: object
                     type: array
                     x-kubernetes-list-type: atomic
+                  jobs:
+                    description: Jobs are the unfinished plans that change disks or pools, with their progress.
+                    items:
+                      description: Job is an unfinished plan. Its fields are those of `holdfast status -o json`.
+                      properties:
+                        done_bytes:
+                          format: int64
+                          type: integer
+                        left_seconds:
+                          format: int64
+                          type: integer
+                        phase:
+                          type: string
+                        plan:
+                          type: string
+                        rate_bytes_per_second:
+                          format: int64
+                          type: integer
+                        stage:
+                          description: 'Stage is one of: adding copies, moving copies, changing PGs, balancing.'
+                          type: string
+                        text:
+                          description: Text has all of that in one line.
+                          type: string
+                        total_bytes:
+                          format: int64
+                          type: integer
+                        waits:
+                          description: Waits is the reason why the job makes no progress.
+                          type: string
+                        what:
+                          type: string
+                      required:
+                      - done_bytes
+                      - phase
+                      - plan
+                      - text
+                      - total_bytes
+                      - what
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                   next:
                     description: Next is the next step for the most severe problem. It is empty if there is nothing to do.
                     type: string
@@ -7839,6 +7884,9 @@ spec:
                 items:
                   description: PoolStatus is the observed state of a pool, and the plan that would bring it to the desired state.
                   properties:
+                    automaticCopies:
+                      description: AutomaticCopies is true if new disks give the pool more copies without an approval, because its spec leaves them to the operator.
+                      type: boolean
                     deviceClass:
                       type: string
                     failureDomain:
@@ -10029,6 +10077,9 @@ spec:
                 items:
                   description: PoolStatus is the observed state of a pool, and the plan that would bring it to the desired state.
                   properties:
+                    automaticCopies:
+                      description: AutomaticCopies is true if new disks give the pool more copies without an approval, because its spec leaves them to the operator.
+                      type: boolean
                     deviceClass:
                       type: string
                     failureDomain:
