@@ -64,7 +64,8 @@ func RaisePools(cmd *cobra.Command, name string, yes bool, preview *plan.Plan) e
 	if m == nil && err == nil {
 		m, err = PlanPool(cmd, r)
 	}
-	if name == "" && errors.Is(err, fault.Precondition) { // earlier plans have done all that is possible
+	hasWaited := earlier != nil && earlier.Phase == plan.Completed
+	if name == "" && (errors.Is(err, fault.Exists) || hasWaited && errors.Is(err, fault.Precondition)) {
 		return console.Emit(cmd, cmp.Or(earlier, &planView{Phase: plan.Completed}), nil, func(w io.Writer) { fmt.Fprintln(w, err) })
 	}
 	if err != nil {

@@ -3,12 +3,14 @@ package coordinator
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
+	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 )
 
 // Pools lists, explains and plans the pools of the Ceph cluster.
@@ -42,6 +44,9 @@ func (s *Server) PlanPool(ctx context.Context, r *coordinatorv1.PlanPoolRequest)
 		return nil, err
 	}
 	p, state, err := s.pools.Plan(ctx, r, func(name string) []byte { return specs[name] })
+	if errors.Is(err, pools.ErrAllRaised) {
+		err = fault.New(fault.Exists, "%v", err)
+	}
 	if err != nil {
 		return nil, err
 	}

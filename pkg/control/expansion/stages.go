@@ -51,8 +51,9 @@ func (p Planner) Next(ctx context.Context, r Request) (s Stage, _ error) {
 	if err != nil {
 		return s, err
 	}
-	if left.down != "" && (!r.Own.IsUrgent || len(left.weights) > 0 || left.isNewDown) {
-		return s, fault.New(fault.Unavailable, "%s is down: the plan continues when it runs again, or when Ceph has marked it out", left.down)
+	if left.down != "" && (!r.Own.IsUrgent || r.Own.MoreCopies > 0 || len(left.weights) > 0 || left.isNewDown) {
+		return s, fault.New(fault.Unavailable, "%[1]s is down: the plan continues when it runs again, or is out; if it is lost, "+
+			"remove it or its machine, or run `ceph osd out %[1]s`", left.down)
 	}
 	if left.down == "" && !left.drains && slices.ContainsFunc(r.Approved, func(c Consent) bool { return !c.KeepsPools }) {
 		g := pools.Growth{OSDs: left.weights}

@@ -17,6 +17,7 @@ import (
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
+	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -40,6 +41,7 @@ type Arrival struct {
 	Policies   map[string][]byte
 	// IsComplete means that no other OSDs are new, so that earlier proposals for others are withdrawn.
 	IsComplete bool
+	Leaving    []string // hosts whose OSDs are not used
 }
 
 // Offer proposes an expansion for the OSDs that no plan includes yet. It needs cluster version 6. It returns the plan, or nil if none is
@@ -61,7 +63,8 @@ func Offer(ctx context.Context, c ceph.Cluster, api Coordinators, a Arrival) (*v
 	consent := expansion.Consent{Pools: a.Pools}
 	for _, fresh := range now.Weightless() {
 		i := slices.IndexFunc(dump.OSDs, func(o commands.OSD) bool { return o.ID == int(fresh.ID) })
-		if i >= 0 && slices.Contains(a.OSDs, dump.OSDs[i].ID) && !slices.Contains(known.included, dump.OSDs[i].UUID) {
+		isNew := i >= 0 && slices.Contains(a.OSDs, dump.OSDs[i].ID) && !slices.Contains(a.Leaving, fresh.Host)
+		if isNew && !slices.Contains(known.included, dump.OSDs[i].UUID) {
 			h.OSDs, consent.OSDs = append(h.OSDs, fresh), append(consent.OSDs, dump.OSDs[i].UUID)
 		}
 	}
@@ -72,7 +75,7 @@ func Offer(ctx context.Context, c ceph.Cluster, api Coordinators, a Arrival) (*v
 		case isSame && a.Approval == Ask && waiting == nil:
 			waiting = m
 		case isSame, a.IsComplete:
-			err = errors.Join(err, api.Drop(ctx, m.GetId()))
+			err = errors.Join(err, api.Withdraw(ctx, m.GetId()))
 		}
 	}
 	if err != nil || waiting != nil || len(h.OSDs) == 0 {
@@ -123,6 +126,7 @@ func describe(osds []placement.NewOSD) plan.Plan {
 type offers struct {
 	proposed   []*v1.Plan // by Offer
 	included   []string   // the UUIDs of the OSDs that approved plans give their weights
+	movesData  bool       // an approved plan changes the pools or the placement
 	removesOSD bool       // the pools must not count on all OSDs
 }
 
@@ -139,6 +143,7 @@ func readOffers(ctx context.Context, api Coordinators) (o offers, _ error) {
 			}
 			continue
 		}
+		o.movesData = o.movesData || m.GetSubject() == rebalance.Subject || m.GetSubject() == pools.SubjectCopies
 		if !isOwn && !strings.HasPrefix(m.GetSubject(), osd.Subject+" ") {
 			continue
 		}

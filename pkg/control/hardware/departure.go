@@ -18,8 +18,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
-	"github.com/holdfast-storage/holdfast/pkg/control/pools"
-	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/placement"
 )
 
@@ -56,10 +54,26 @@ func (d Departure) Advance(ctx context.Context, c ceph.Cluster, api Coordinators
 	if err != nil {
 		return "", err
 	}
+	known, err := readOffers(ctx, api)
+	if err != nil {
+		return "", err
+	}
+	switch grows, err := hasAnyOSD(ctx, c, d.Host, known.included); {
+	case err != nil:
+		return "", err
+	case grows: // the two plans would undo each other, and an OSD that is empty now would not stay so
+		if err = Stay(ctx, api, d.Host); errors.Is(err, fault.Busy) {
+			err = nil
+		}
+		return "another plan is adding one of its OSDs: wait for it, or abandon it; see `holdfast plan list`", err
+	}
 	if m == nil {
 		bytes, isEmpty, err := admin.BytesToEvacuate(ctx, c, d.Host, d.Layouts)
 		if err != nil || isEmpty {
 			return "", err
+		}
+		if known.movesData {
+			return "another plan is still moving data: see `holdfast plan list`", nil
 		}
 		if m, err = d.propose(ctx, api, bytes); err != nil {
 			return "", err
@@ -68,9 +82,7 @@ func (d Departure) Advance(ctx context.Context, c ceph.Cluster, api Coordinators
 	if coordinatorapi.PhaseOf(m) == plan.Cancelled {
 		return "", ErrStays
 	}
-	if err := api.Approve(ctx, m); errors.Is(err, fault.Busy) {
-		return "another plan is still moving data: see `holdfast plan list`", nil
-	} else if err != nil {
+	if err := api.Approve(ctx, m); err != nil {
 		return "", err
 	}
 	at, err := coordinatorapi.StatusOf(m)
@@ -81,13 +93,26 @@ func (d Departure) Advance(ctx context.Context, c ceph.Cluster, api Coordinators
 	return fmt.Sprintf("plan %s: %s", m.GetId(), waits), err
 }
 
+func hasAnyOSD(ctx context.Context, c ceph.Cluster, host string, uuids []string) (bool, error) {
+	if len(uuids) == 0 {
+		return false, nil
+	}
+	hosts, err := admin.OSDHosts(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	dump, err := commands.OSDDump(ctx, c)
+	return slices.ContainsFunc(dump.OSDs, func(o commands.OSD) bool { return hosts[o.ID] == host && slices.Contains(uuids, o.UUID) }), err
+}
+
+// propose excludes no other plans, because the drain may need the space of a disk that is added meanwhile.
 func (d Departure) propose(ctx context.Context, api Coordinators, bytes storage.Bytes) (*v1.Plan, error) {
 	args, err := json.Marshal(d)
 	if err != nil {
 		return nil, fmt.Errorf("encode step: %w", err)
 	}
 	p := plan.Plan{
-		Subject: departureSubject(d.Host), What: "machine " + d.Host + " leaves", Excludes: []string{rebalance.Subject, pools.SubjectCopies},
+		Subject: departureSubject(d.Host), What: "machine " + d.Host + " leaves",
 		Steps: []plan.Step{{
 			Kind: KindDrainHost, What: "move the data to the other machines", Executor: "coordinator", Redundancy: -1, Args: args,
 			Sync: bytes, Forecast: int64(bytes / placement.CopyRate),

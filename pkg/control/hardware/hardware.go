@@ -19,6 +19,7 @@ type Coordinators interface {
 	Body(ctx context.Context, id string) (plan.Plan, error)
 	Propose(ctx context.Context, p plan.Plan, state []byte) (*v1.Plan, error)
 	Approve(ctx context.Context, m *v1.Plan) error
+	Withdraw(ctx context.Context, id string) error
 	Drop(ctx context.Context, id string) error
 }
 

@@ -48,6 +48,8 @@ type Outlook struct {
 	FullestHost       string // the host that limits NewUsable, if there are several
 	Bytes             storage.Bytes
 	MayFail           int // the disks that may fail meanwhile; Ceph keeps each old copy until the new one is complete
+
+	copied []string // the pools that are raised to two or more copies
 }
 
 // maxFillAfterRaise is the share of the usable space that the data may take with more copies. It stays below Ceph's warning.
@@ -87,7 +89,7 @@ func Predict(now placement.Cluster, h Hardware, policies func(name string) []byt
 		return o, err
 	}
 	for i := range now.OSDs.Pools {
-		if p := &now.OSDs.Pools[i]; o.NewCopies < 2 && !placement.HasOnlyMetadata(p.Name, p.Application) {
+		if p := &now.OSDs.Pools[i]; !slices.Contains(o.copied, p.Name) && !placement.HasOnlyMetadata(p.Name, p.Application) {
 			o.SpreadsSingleCopy = o.SpreadsSingleCopy || now.SpreadsSingleCopy(path.After, p)
 		}
 	}
@@ -192,6 +194,9 @@ func (o *Outlook) raise(w world, policies func(string) []byte) (placement.Cluste
 			return after, err
 		}
 		o.Raises, o.MoreCopies = true, max(o.MoreCopies, r.To.Size-r.From.Size)
+		if r.To.Size > 1 {
+			o.copied = append(o.copied, p.Name)
+		}
 		if !placement.HasOnlyMetadata(p.Name, p.Application) {
 			o.Copies, o.NewCopies = r.From.Size, r.To.Size
 		}

@@ -78,6 +78,13 @@ func TestOutlookOfNewMachines(t *testing.T) {
 	if err != nil || o.Raises || !o.SpreadsSingleCopy {
 		t.Errorf("a pool whose spec has a size: %+v, %v", o, err)
 	}
+	c := filled(t, 1, storage.TiB/4)
+	locked := c.OSDs.Pools[0]
+	locked.ID, locked.Name, locked.Flags = locked.ID+1, "locked", locked.Flags|osdmap.FlagNoSizeChange
+	c.OSDs.Pools = append(c.OSDs.Pools[:1], locked)
+	if o, err = Predict(c, Hardware{Disks: two}, noPolicy); err != nil || o.NewCopies != 3 || !o.SpreadsSingleCopy {
+		t.Errorf("a locked pool beside one that gets copies: %+v, %v", o, err)
+	}
 }
 
 func TestOutlookOfAReplacement(t *testing.T) {

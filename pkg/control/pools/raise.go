@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -214,6 +215,9 @@ type NothingToRaiseError struct{ error }
 // Unwrap returns the explanation.
 func (e NothingToRaiseError) Unwrap() error { return e.error }
 
+// ErrAllRaised is the only cause of a NothingToRaiseError that leaves nothing to do.
+var ErrAllRaised = errors.New("all pools whose replica count Holdfast manages already have as many copies as the OSDs and hosts allow")
+
 func (w world) nothingToRaise(p *osdmap.Pool, notes []string) error {
 	switch unused := w.cluster().Weightless(); {
 	case len(notes) > 0:
@@ -225,8 +229,7 @@ func (w world) nothingToRaise(p *osdmap.Pool, notes []string) error {
 		return fault.New(fault.Precondition, "cannot add copies to pool %s (size %d, min_size %d): either it already has as many copies as "+
 			"the OSDs and hosts allow, or it uses a custom CRUSH rule, which Holdfast does not change", p.Name, p.Size, p.MinSize)
 	default:
-		return fault.New(fault.Precondition,
-			"all pools whose replica count Holdfast manages already have as many copies as the OSDs and hosts allow")
+		return fault.As(fault.Precondition, ErrAllRaised)
 	}
 }
 

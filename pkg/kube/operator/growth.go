@@ -120,7 +120,7 @@ func (c *clusterReconciler) advancePlans(
 	name := types.NamespacedName{Namespace: s.Builder.Namespace, Name: s.Builder.Name}
 	jobs := coordinatorapi.JobsOf(list, approval.Site(name).Command)
 	c.waiting.jobs.Store(name, jobList{jobs, time.Now()})
-	if err := approveSuccessors(ctx, api, list); err != nil {
+	if err := errors.Join(resources.DropFailedPoolPlans(ctx, api, list), approveSuccessors(ctx, api, list)); err != nil {
 		return err
 	}
 	waiting, err := reconcileProposals(ctx, s, api, list)

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/control/hardware"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/machine/datadir"
+	"github.com/holdfast-storage/holdfast/pkg/machine/roster"
 	"github.com/holdfast-storage/holdfast/pkg/machine/supervisor/installation"
 )
 
@@ -93,6 +94,13 @@ func offerNewOSDs(ctx context.Context, in *installation.Installation, access *in
 	defer api.Close()
 	a.OSDs = slices.DeleteFunc(fresh, func(id int) bool { return !a.IsComplete && !slices.Contains(a.OSDs, id) })
 	if len(a.OSDs) > 0 {
+		if in.IsMember() {
+			for _, m := range in.Member.Roster().Machines {
+				if m.Stage == roster.Leaving || m.Stage == roster.Removed {
+					a.Leaving = append(a.Leaving, m.Name)
+				}
+			}
+		}
 		if a.Policies, err = api.PoliciesForExpansion(ctx); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -140,14 +141,32 @@ func TestALeavingMachineKeepsThreeCopies(t *testing.T) {
 	m1.ceph("osd", "set", "norecover")
 	token := m3.prints(`"token": "(\w+)"`, "leave", "--dry-run", "-o", "json")[1]
 	leaving := m3.start("", "holdfast", "leave", "--token", token)
-	m1.holdfast("plan", "cancel", m1.awaitJob(plan.Running))
+	job := m1.awaitJob(plan.Running)
+	l.eventually(writeLimit, "osd.3 has no weight", func() (bool, string) {
+		tree := m1.ceph("osd", "crush", "tree")
+		return regexp.MustCompile(` 0 +osd\.3`).MatchString(tree), tree
+	})
+	m1.holdfast("plan", "cancel", job)
 	if _, stderr, err := leaving.wait(); err == nil || !strings.Contains(stderr, "this machine stays") {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
+	raising := m1.start("", "holdfast", "plan", "approve", m1.awaitJob(plan.Proposed), "--yes")
+	m1.awaitJob(plan.Running)
+	leaving = m3.start("", "holdfast", "leave", "--token", m3.prints(`"token": "(\w+)"`, "leave", "--dry-run", "-o", "json")[1])
+	l.eventually(writeLimit, "the departure waits for the expansion", func() (bool, string) {
+		text := m1.holdfast("nodes")
+		return strings.Contains(text, "another plan is adding one of its OSDs"), text
+	})
+	m3.holdfast("leave", "--cancel")
+	if _, _, err := leaving.wait(); err == nil {
+		t.Fatal("the machine has left")
+	}
 	m1.ceph("osd", "unset", "nobackfill")
 	m1.ceph("osd", "unset", "norecover")
-	m1.awaitJob(plan.Proposed)
 	m1.holdfast("pool", "raise", "--yes")
+	if _, stderr, err := raising.wait(); err != nil {
+		t.Fatalf("%v\n%s", err, stderr)
+	}
 	m1.awaitSettled(3, 3, 1)
 
 	t.Log(m3.confirmed("leave"))

@@ -190,6 +190,21 @@ func (c *Client) Approve(ctx context.Context, m *v1.Plan) error {
 	return nil
 }
 
+// Withdraw cancels a proposal. If somebody has approved it meanwhile, it continues.
+func (c *Client) Withdraw(ctx context.Context, id string) error {
+	m, err := c.Plan(ctx, id)
+	if err == nil && PhaseOf(m) == plan.Proposed {
+		m, err = c.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: v1.ChangePlanRequest_VERB_CANCEL})
+		if err == nil && m.GetApproved() != nil {
+			_, err = c.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: v1.ChangePlanRequest_VERB_RESUME})
+		}
+	}
+	if err != nil && !errors.Is(err, fault.Precondition) { // it is already over
+		return fmt.Errorf("withdraw plan %s: %w", id, err)
+	}
+	return nil
+}
+
 // Drop withdraws a proposal, or cancels and abandons a plan. It returns fault.Busy until a running step has stopped.
 func (c *Client) Drop(ctx context.Context, id string) error {
 	m, err := c.ChangePlan(ctx, &v1.ChangePlanRequest{Id: id, Verb: v1.ChangePlanRequest_VERB_CANCEL})

@@ -5,16 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
 	"github.com/holdfast-storage/holdfast/pkg/base/shell"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 	"github.com/holdfast-storage/holdfast/pkg/control/rebalance"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
+	"github.com/holdfast-storage/holdfast/pkg/placement/osdmap"
 )
 
 // ErrChangeInProgress reports a change of a pool that takes longer than one attempt. The next attempt follows it again.
@@ -112,12 +115,13 @@ func findPoolPlan(ctx context.Context, api *coordinatorapi.Client, pool string) 
 	case i < 0:
 		return nil, err
 	case coordinatorapi.PhaseOf(list[i]) == plan.Proposed:
-		return nil, api.Drop(ctx, list[i].GetId())
+		return nil, api.Withdraw(ctx, list[i].GetId())
 	}
 	return list[i], nil
 }
 
-// followPoolPlan waits until a plan has completed or ctx is done. It resumes a plan that has failed, because the spec still asks for it.
+// followPoolPlan waits until a plan has completed or ctx is done. It drops a plan that has failed: it would hold back
+// the expansion that may be its remedy, and the next attempt plans from the current spec.
 func followPoolPlan(ctx context.Context, api *coordinatorapi.Client, m *v1.Plan) error {
 	_ = api.WatchPlan(ctx, m.GetId(), func(now *v1.Plan) (bool, error) { // the last state counts
 		m = now
@@ -137,8 +141,34 @@ func followPoolPlan(ctx context.Context, api *coordinatorapi.Client, m *v1.Plan)
 	if phase != plan.Stopped {
 		return fault.New(fault.Precondition, "%w: %s", ErrChangeInProgress, text)
 	}
-	_, err := api.ChangePlan(ctx, &v1.ChangePlanRequest{Id: m.GetId(), Verb: v1.ChangePlanRequest_VERB_RESUME})
-	return errors.Join(fault.New(fault.Precondition, "%s", text), err)
+	return errors.Join(fault.New(fault.Precondition, "%s", text), api.Drop(ctx, m.GetId()))
+}
+
+// DropFailedPoolPlans does the same for the plans that nothing follows, such as that of a deleted resource.
+func DropFailedPoolPlans(ctx context.Context, api *coordinatorapi.Client, list []*v1.Plan) (err error) {
+	for _, m := range list {
+		isOwn := strings.HasPrefix(m.GetSubject(), pools.Subject("")) && m.GetProposedBy() == identity.Operator.String()
+		if isOwn && coordinatorapi.PhaseOf(m) == plan.Stopped {
+			err = errors.Join(err, api.Drop(ctx, m.GetId()))
+		}
+	}
+	return err
+}
+
+var errSizeLocked = errors.New("the pool has the flag nosizechange")
+
+// checkSizeLock returns errSizeLocked if the monitors would refuse a change.
+func (s *Connection) checkSizeLock(ctx context.Context, t poolTarget) error {
+	now, err := survey.ReadMaps(ctx, s)
+	if err != nil {
+		return err
+	}
+	for _, p := range now.OSDs.Pools {
+		if p.Name == t.Name && p.Flags&osdmap.FlagNoSizeChange != 0 && (p.Size != t.To.Size || p.MinSize != t.To.MinSize) {
+			return errSizeLocked
+		}
+	}
+	return nil
 }
 
 // poolTarget is what a plan makes of a pool. It stays the same after a partial run.

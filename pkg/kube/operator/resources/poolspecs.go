@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -99,7 +98,7 @@ func (s *Connection) reconcilePool(ctx context.Context, w poolSpec) (*v1alpha1.P
 	if errors.Is(err, pools.ErrGroupingChanged) {
 		invalid, err = fault.As(fault.Invalid, err), nil
 	}
-	if errors.Is(err, fault.Denied) && strings.Contains(err.Error(), "nosizechange") {
+	if errors.Is(err, errSizeLocked) {
 		refused, err = fmt.Errorf(`pool %s keeps its copies and min_size until you set parameters.nosizechange to "false"`, w.name), nil
 	}
 	if err == nil {
@@ -253,6 +252,9 @@ func (s *Connection) runOrAwaitApproval(ctx context.Context, w poolSpec, p plan.
 	if unknown != nil || under != "" {
 		return nil, cmp.Or(unknown,
 			fault.New(fault.Precondition, "%s is postponed until data movement has finished: %s", p.Steps[0].What, under))
+	}
+	if err := s.checkSizeLock(ctx, to); err != nil {
+		return nil, err
 	}
 	return nil, s.Plans.Run(ctx, w.name, p)
 }
