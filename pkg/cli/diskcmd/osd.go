@@ -247,7 +247,7 @@ func changeOSD(cmd *cobra.Command, client *agentapi.Client, r agentapi.OSDReques
 	if err != nil {
 		return err
 	}
-	if len(created.Plan.Of(plan.Take)) <= len(r.MoreDisks) && r.Do == "prepare" {
+	if len(r.MoreDisks) > 0 && len(created.Plan.Of(plan.Take)) <= len(r.MoreDisks) {
 		return fault.New(fault.Unsupported, "the agent is too old for several disks in one plan: upgrade it, or name one disk")
 	}
 	text := func(out io.Writer) {
