@@ -157,7 +157,9 @@ spec:
 
 // testThirdNode adds a disk to the node that has none, and another that belongs to a PersistentVolume.
 func testThirdNode(t *testing.T, b bed) {
-	b.write(t, 100*storage.MiB)
+	for i := range storage.Bytes(4) { // layers of one size would be stored once
+		b.write(t, (15+i)*storage.MiB)
+	}
 	must(t, b.AddDisks(t.Context(), []string{cluster.LongNode, cluster.NodeB}))
 	b.apply(t, fmt.Sprintf(idleVolume, b.DevicesOf(cluster.NodeB)[1], cluster.NodeB))
 	must(t, b.TellDisks(t.Context()))

@@ -58,7 +58,10 @@ func runAndDie() error {
 		return err
 	}
 	m := &runner.Machine{Ledger: bookOf(os.Getenv(envDir), osds), More: osds.Registry()}
-	return m.Run(context.Background(), plan.ID(os.Getenv(envPlan)), func(executor.Status) {
+	return m.Run(context.Background(), plan.ID(os.Getenv(envPlan)), func(s executor.Status) {
+		if s.Progress.OnlyWaits { // a wait reports each poll
+			return
+		}
 		if left--; left == 0 {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 		}
