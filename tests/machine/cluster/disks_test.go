@@ -17,9 +17,25 @@ const byID = "/dev/disk/by-id"
 // disk adds a blank loop device with a size such as "2GiB", and returns a name below /dev/disk/by-id that only this machine has. The disk
 // survives power cuts.
 func (m *machine) disk(size string) string {
+	m.lab.t.Helper()
+	return m.diskIn(m.lab.dir, size) // not in m.home, whose loop devices a power cut detaches
+}
+
+// separateDisk is like disk, but in memory. The status rightly counts all files on the host's disk as one disk.
+func (m *machine) separateDisk(size string) string {
 	l := m.lab
 	l.t.Helper()
-	file, err := os.CreateTemp(l.dir, m.name+"-disk") // not in m.home, whose loop devices a power cut detaches
+	dir, err := os.MkdirTemp(l.dir, "memory")
+	l.must(err)
+	l.must(unix.Mount("tmpfs", dir, "tmpfs", 0, ""))
+	l.t.Cleanup(func() { l.must(unix.Unmount(dir, unix.MNT_DETACH)) })
+	return m.diskIn(dir, size)
+}
+
+func (m *machine) diskIn(dir, size string) string {
+	l := m.lab
+	l.t.Helper()
+	file, err := os.CreateTemp(dir, m.name+"-disk")
 	l.must(err)
 	l.must(file.Close())
 	if out, err := exec.Command("truncate", "--size", size, file.Name()).CombinedOutput(); err != nil {

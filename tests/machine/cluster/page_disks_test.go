@@ -88,7 +88,7 @@ func TestWebPageMakesOneDiskSafe(t *testing.T) {
 	data := nas.mount("data", "rbd")
 	w := nas.write(data)
 	l.coordinatesAgents = true
-	nas.startAgentFor(nas.disk("6GiB"), "STATE", nas.disk("6GiB"))
+	nas.startAgentFor(nas.separateDisk("6GiB"), "STATE", nas.separateDisk("6GiB"))
 	k := &diskOwner{owner: newOwner(nas, nil)}
 	for range 2 {
 		k.visit("disks")
