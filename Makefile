@@ -156,6 +156,7 @@ bench: build ## ratios to bare librbd and the manager, of disk images to cp and 
 	go test -run '^$$' -bench Backup -benchtime 1x -timeout 3h ./tests/machine/cluster
 	go test -run '^$$' -bench Mirror -benchtime 1x -timeout 30m ./tests/machine/single
 	HOLDFAST_TEST_LONG=1 HOLDFAST_TEST_SYSTEM=1 HOLDFAST_BACKUP_FILES=2048 go test -v -timeout 1h -run 'TestBackupsOfClaims/only_changed' ./tests/kube/backup
+	HOLDFAST_TEST_LONG=1 HOLDFAST_TEST_SYSTEM=1 go test -v -timeout 1h -run 'TestFailoverTimes$$' ./tests/kube/operator
 	@tests/bench.sh
 	@tests/bench.sh -parts growth
 	@tests/idle.sh

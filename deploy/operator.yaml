@@ -16,8 +16,21 @@ rules:
     resources: [nodes] # to taint dead nodes, and to annotate those with data for autoscalers; the policy holdfast-taints denies other changes
     verbs: [patch]
   - apiGroups: [""]
-    resources: [pods] # to check that a node has room before it adds resource requests to a running daemon
+    resources: [nodes/status] # to release the fenced volumes of a dead node; the same policy denies other changes
+    verbs: [patch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases] # to notice a dead node
     verbs: [list]
+  - apiGroups: [""]
+    # list: to find the pods of a node. delete: to move them off a dead one; the policy holdfast-pods limits that
+    resources: [pods]
+    verbs: [list, delete]
+  - apiGroups: [""]
+    resources: [pods/status] # to mark a Job's pod on a dead node as failed; the same policy limits that
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [pods/eviction] # to restart a pod whose mount is broken
+    verbs: [create]
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments] # to find the volumes attached to a dead node
     verbs: [list]
@@ -231,6 +244,7 @@ spec:
       tolerations:
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
+        - {key: holdfast.io/repair, operator: Exists, effect: NoSchedule} # only the operator removes this taint
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -314,7 +328,8 @@ metadata: {name: holdfast-objects}
 spec: {policyName: holdfast-objects, validationActions: [Deny]}
 ---
 # RBAC cannot limit a patch to one field of a node, so this policy does. The operator changes only the annotations that keep autoscalers
-# from deleting a node, and the taint node.kubernetes.io/out-of-service if a CephCluster sets spec.disruptionManagement.taintOutOfServiceAfter.
+# from deleting a node; its own taints, which evict nothing; the taint node.kubernetes.io/out-of-service if a CephCluster sets
+# spec.disruptionManagement.taintOutOfServiceAfter; and Holdfast's entries in status.volumesInUse.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: holdfast-taints}
@@ -322,12 +337,15 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], resources: [nodes], operations: [UPDATE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [nodes, nodes/status], operations: [UPDATE]}
   matchConditions:
     - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
   variables:
-    - {name: was, expression: "oldObject.spec.?taints.orValue([]).filter(t, t.key != 'node.kubernetes.io/out-of-service')"}
-    - {name: is, expression: "object.spec.?taints.orValue([]).filter(t, t.key != 'node.kubernetes.io/out-of-service')"}
+    - {name: own, expression: "['holdfast.io/failover:NoSchedule', 'holdfast.io/repair:NoSchedule', 'node.kubernetes.io/out-of-service:NoExecute']"}
+    - {name: was, expression: "oldObject.spec.?taints.orValue([]).filter(t, !(t.key + ':' + t.effect in variables.own))"}
+    - {name: is, expression: "object.spec.?taints.orValue([]).filter(t, !(t.key + ':' + t.effect in variables.own))"}
+    - {name: used, expression: "oldObject.status.?volumesInUse.orValue([])"}
+    - {name: uses, expression: "object.status.?volumesInUse.orValue([])"}
     - {name: before, expression: "oldObject.metadata.?annotations.orValue({})"}
     - {name: after, expression: "object.metadata.?annotations.orValue({})"}
     - name: pins
@@ -342,12 +360,45 @@ spec:
         variables.after.all(key, key in variables.pins || key in variables.before && variables.before[key] == variables.after[key]) &&
         object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([]) &&
         object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
-      message: Holdfast's operator may change only a node's taint node.kubernetes.io/out-of-service and its annotations for autoscalers
+      message: Holdfast's operator may change only its own taints of a node, and the node's annotations for autoscalers
+    - expression: >-
+        variables.uses.all(v, v in variables.used) &&
+        variables.used.all(v, v in variables.uses || v.matches('^kubernetes.io/csi/(rbd|cephfs)[.]csi[.]holdfast[.]io\\^')) &&
+        [object, oldObject].all(n, dyn(n.status).all(field, field == 'volumesInUse' ||
+        field in dyn(object.status) && field in dyn(oldObject.status) && dyn(object.status)[field] == dyn(oldObject.status)[field]))
+      message: Holdfast's operator may only remove Holdfast's volumes from a node's status.volumesInUse
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: holdfast-taints}
 spec: {policyName: holdfast-taints, validationActions: [Deny]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: holdfast-pods}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [DELETE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods/status], operations: [UPDATE]}
+  matchConditions:
+    - {name: operator, expression: "request.userInfo.username.matches('^system:serviceaccount:[^:]+:holdfast-operator$')"}
+  validations:
+    - expression: >-
+        oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.?controller.orValue(false) && !(o.kind in ['DaemonSet', 'Node'])) &&
+        oldObject.spec.?volumes.orValue([]).exists(v, has(v.persistentVolumeClaim) || has(v.ephemeral)) &&
+        oldObject.metadata.?annotations[?'holdfast.io/stay'].orValue('') != 'true'
+      message: Holdfast's operator may delete only pods that have a PVC, and that a controller replaces on another node
+    - expression: >-
+        request.operation == 'DELETE' ||
+        object.status.phase == 'Failed' && object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({})
+      message: Holdfast's operator may only mark a pod as failed
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: holdfast-pods}
+spec: {policyName: holdfast-pods, validationActions: [Deny]}
 ---
 # The operator restores its CephCluster's passphrase in its own Secrets. A volume that was created with another one in the meantime would
 # then stay closed.

@@ -12,8 +12,8 @@ run=(ceph-common ceph-fuse ceph-mds ceph-mgr ceph-mon ceph-osd cryptsetup-bin e2
      qemu-block-extra qemu-system-common util-linux xfsprogs)
 unit=(7zip acl attr btrfs-progs curl dmsetup dosfstools dpkg-dev fdisk fuse3 gdisk iproute2 kmod libvmdk-utils lvm2 mdadm ntfs-3g
       openssh-sftp-server openssl parted pebble procps prometheus radosgw rclone restic smartmontools systemd udev unzip xz-utils zstd)
-system=(busybox-static conntrack containerd containernetworking-plugins ethtool iptables mmdebstrap nftables runc s3cmd socat
-        uml-utilities user-mode-linux)
+system=(busybox-static conntrack containerd containernetworking-plugins ethtool iptables mmdebstrap nftables postgresql runc
+        s3cmd socat uml-utilities user-mode-linux)
 shares=(libnss-wrapper nfs-ganesha-ceph nfs-ganesha-rados-grace rsync samba samba-testsuite samba-vfs-modules smbclient wsdd)
 browser=(chromium fonts-noto-cjk)
 command -v npm > /dev/null || browser+=(npm) # fetches axe-core

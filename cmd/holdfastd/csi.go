@@ -284,6 +284,9 @@ func (p *csiParts) serve(ctx context.Context, driver storage.Driver) error {
 		csi.RegisterNodeServer(s.Registrar(), n)
 		p.admin.AddNode(driver, n)
 		background = append(background, n.Run, func(ctx context.Context) error { return n.TrimEvery(ctx, p.flags.trimEvery) })
+		if p.flags.pluginRegistry != "" { // on a machine, the supervisor checks the mounts
+			background = append(background, n.Report)
+		}
 	}
 	p.added <- struct{}{}
 	if p.flags.pluginRegistry != "" {

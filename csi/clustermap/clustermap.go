@@ -51,6 +51,11 @@ func (c Cluster) Notes(conn ceph.Cluster) fence.Store[fence.Note] {
 	return fence.Notes(conn, c.isolatedIn())
 }
 
+// Reports returns the nodes' reports for this entry.
+func (c Cluster) Reports(conn ceph.Cluster) fence.Store[fence.Report] {
+	return fence.Reports(conn, c.isolatedIn())
+}
+
 // Fences returns the fences for this entry.
 func (c Cluster) Fences(conn ceph.Cluster) fence.Store[fence.Fence] {
 	return fence.Fences(conn, c.isolatedIn())

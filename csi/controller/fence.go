@@ -51,7 +51,7 @@ func (fe *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *rec
 		// attachment.
 		marked, since := note.Value, fe.Now().UTC()
 		if len(note.Value.Clients) > 0 {
-			if err := fe.recordFence(ctx, site, held, name, &note.Value); err != nil {
+			if err := fe.recordFence(ctx, site, held, &note.Value); err != nil {
 				return err
 			}
 			since = held.Record.Fences[node].Since
@@ -69,20 +69,9 @@ func (fe *Fencer) fenceNode(ctx context.Context, site clustermap.Site, held *rec
 }
 
 // recordFence records the clients to be fenced: first in the fence object, where SweepFences finds them, and then in the volume's record.
-func (fe *Fencer) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, name string, note *fence.Note) error {
-	fences := site.Entry.Fences(site.Cluster)
-	old, err := fences.Read(ctx, name)
+func (fe *Fencer) recordFence(ctx context.Context, site clustermap.Site, held *record.Held, note *fence.Note) error {
+	f, err := fence.Record(ctx, site.Entry.Fences(site.Cluster), note, fe.Owner, fe.Now())
 	if err != nil {
-		return err
-	}
-	f := fence.NewFence(note, fe.Owner, fe.Now())
-	if old != nil {
-		f.Since = old.Value.Since
-		f.Clients = append(f.Clients, old.Value.Clients...)
-		slices.Sort(f.Clients)
-		f.Clients = slices.Compact(f.Clients)
-	}
-	if _, err := fences.Write(ctx, name, old, f); err != nil {
 		return err
 	}
 	held.Record.SetFence(note.Node, &record.Fence{Clients: f.Clients, Since: f.Since, By: f.By})
@@ -115,27 +104,12 @@ func (fe *Fencer) barrier(ctx context.Context, site clustermap.Site, r *record.R
 	if err != nil {
 		return err
 	}
-	names := map[int64]string{}
 	for _, p := range pools {
-		names[p.ID] = p.Name
-	}
-	wanted := []string{names[r.PoolID]}
-	info, err := site.Cluster.Images(wanted[0], r.Context["radosNamespace"]).Info(ctx, r.BackendName())
-	if errors.Is(err, fault.NotFound) || wanted[0] == "" {
-		return nil // the pool was removed manually, so no client can write to it
-	}
-	if err != nil {
-		return err
-	}
-	if data := names[info.DataPool]; data != "" && data != wanted[0] {
-		wanted = append(wanted, data)
-	}
-	for _, pool := range wanted {
-		if err := site.Cluster.Barrier(ctx, pool); err != nil {
-			return err
+		if p.ID == r.PoolID {
+			return fence.AwaitImage(ctx, site.Cluster, p.Name, r.Context["radosNamespace"], r.BackendName())
 		}
 	}
-	return nil
+	return nil // the pool was removed manually, so no client can write to it
 }
 
 // nodeConfirmed reports whether the node has confirmed that the fenced clients are gone, by removing them from its note.

@@ -158,7 +158,7 @@ type Volume struct {
 	// Unmounting is set if an unmount could not detach the volume from this machine.
 	Unmounting bool `json:"unmounting,omitempty"`
 	// Space is set by CheckMounts if the volume's file system is mounted for writing on this machine.
-	Space *Space `json:"space,omitempty"`
+	Space *storage.Space `json:"space,omitempty"`
 }
 
 // Origin is the source of a volume, which may be gone by now.

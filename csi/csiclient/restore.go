@@ -187,7 +187,7 @@ func (c *Client) checkMounts(ctx context.Context, v Volume) (MountCheck, error) 
 	stats, err := c.node(v.Driver).NodeGetVolumeStats(ctx, &csi.NodeGetVolumeStatsRequest{VolumeId: v.ID, VolumePath: path},
 		grpc.Trailer(&trailer))
 	if len(v.Mounts) > 0 && !m.Block && !m.ReadOnly {
-		check.Volume.Space = spaceOf(v.Driver, stats)
+		check.Volume.Space = spaceOf(stats)
 		check.IsOpenToAll = err == nil && v.Driver == storage.CephFS && isOpenToAll(path)
 	}
 	check.HasUnrequestedSetuid, check.IsOutdated = m.hasUnrequestedSetuid(table), len(trailer.Get(volumeapi.TrailerOutdated)) > 0

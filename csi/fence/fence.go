@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -195,7 +196,7 @@ func (s Store[T]) filter(ctx context.Context, want func(name string) bool) ([]*S
 	var list []*Stored[T]
 	var damaged []error
 	for _, name := range names {
-		if !want(name) {
+		if !want(name) || strings.HasPrefix(name, reportPrefix) {
 			continue
 		}
 		stored, err := s.Read(ctx, name)
@@ -219,7 +220,28 @@ func NewNote(driver storage.Driver, node storage.NodeID, volume, boot, publicati
 	}
 }
 
-// NewFence returns a Fence for the clients that a note lists.
-func NewFence(n *Note, by string, now time.Time) Fence {
-	return Fence{Version: formatVersion, Node: n.Node, Volume: n.Volume, Clients: n.Addresses(), Since: now.UTC(), By: by}
+// Record adds the clients of a note to its fence. It precedes their blocklisting, so that the controllers find every fence and lift it.
+func Record(ctx context.Context, fences Store[Fence], n *Note, by string, now time.Time) (Fence, error) {
+	f := Fence{Version: formatVersion, Node: n.Node, Volume: n.Volume, Clients: n.Addresses(), Since: now.UTC(), By: by}
+	old, err := fences.Read(ctx, Name(n.Node, n.Volume))
+	if err != nil {
+		return f, err
+	}
+	if old != nil {
+		f.Since, f.Clients = old.Value.Since, slices.Compact(slices.Sorted(slices.Values(append(f.Clients, old.Value.Clients...))))
+	}
+	_, err = fences.Write(ctx, Name(n.Node, n.Volume), old, f)
+	return f, err
+}
+
+// WhyNotFenceable returns why a node's clients of a volume cannot be fenced, or "". The note may be nil; isUsed says whether the node may
+// have the volume mounted.
+func WhyNotFenceable(note *Stored[Note], isUsed bool) string {
+	switch {
+	case note == nil && isUsed:
+		return "cannot be fenced: the node has not recorded which Ceph client it uses for the volume"
+	case note != nil && note.Value.Unknown != "":
+		return fmt.Sprintf("cannot be fenced: the node attached the volume with %s and could not identify its Ceph client", note.Value.Unknown)
+	}
+	return ""
 }

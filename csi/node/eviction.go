@@ -60,6 +60,13 @@ func (e *evictions) observe(volume string, problem error, now time.Time) string 
 	return "Ceph evicted this node's CephFS client " + when + ", so its last changes may be lost"
 }
 
+// has reports whether the last checks have found an eviction.
+func (e *evictions) has(volume string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !e.volumes[volume].evicted.IsZero()
+}
+
 func (e *evictions) forget(volume string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

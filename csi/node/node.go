@@ -120,6 +120,7 @@ type Server struct {
 	hungChecks sync.Map // the start of each check that checkInTime has given up on, by volume ID
 
 	evictions evictions
+	problems  sync.Map // volume ID -> fence.Problem; see Report
 	users     sync.Map // storage.ClusterID -> ceph.Credentials of the last stage call
 	unsettled atomic.Bool
 }

@@ -63,6 +63,8 @@ func (s *Server) NodeStageVolume(ctx context.Context, req *csi.NodeStageVolumeRe
 	if err != nil {
 		return nil, fmt.Errorf("stage volume %s: %w", st.volume, err)
 	}
+	s.problems.Delete(st.volume)
+	s.evictions.forget(st.volume)
 	if v != nil {
 		s.cfg.Log.Info("volume staged", logging.KeyVolume, st.volume, logging.KeyName, st.context.Name, "mounter", v.mounter(),
 			"fs", v.FS, logging.KeyPath, st.target, logging.KeyTook, time.Since(start))

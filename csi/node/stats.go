@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -15,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/csi/attach"
 	"github.com/holdfast-storage/holdfast/csi/volumeapi"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
 // statfsTimeout bounds a statfs call on a file system whose server may be dead.
@@ -61,21 +64,43 @@ func (s *Server) NodeGetVolumeStats(ctx context.Context, req *csi.NodeGetVolumeS
 	if err != nil {
 		return abnormal(fmt.Errorf("%s does not respond: %w", path, err)), nil
 	}
-	block := st.Frsize
+	space := v.spaceOf(st)
 	usage := []*csi.VolumeUsage{
-		{
-			Unit: csi.VolumeUsage_BYTES, Total: int64(st.Blocks) * block, Available: int64(st.Bavail) * block,
-			Used: int64(st.Blocks-st.Bfree) * block,
-		},
-		{Unit: csi.VolumeUsage_INODES, Total: int64(st.Files), Available: int64(st.Ffree), Used: max(0, int64(st.Files)-int64(st.Ffree))},
+		{Unit: csi.VolumeUsage_BYTES, Total: int64(space.Total), Available: int64(space.Free), Used: int64(st.Blocks-st.Bfree) * st.Frsize},
 	}
-	if st.Flags&unix.ST_RDONLY != 0 && !v.ReadOnly && !v.Published[path].ReadOnly {
+	if space.Inodes > 0 {
+		usage = append(usage, &csi.VolumeUsage{
+			Unit: csi.VolumeUsage_INODES, Total: space.Inodes, Available: space.FreeInodes, Used: max(0, space.Inodes-space.FreeInodes),
+		})
+	}
+	if s.hasStoppedWriting(v) {
 		return &csi.NodeGetVolumeStatsResponse{Usage: usage, VolumeCondition: &csi.VolumeCondition{
 			Abnormal: true, Message: "the file system became read-only after an error: see dmesg on the node, then restart the pod (the file " +
 				"system is checked when it is staged)",
 		}}, nil
 	}
 	return normal(usage...), nil
+}
+
+// hasStoppedWriting reports whether a file system that was mounted for writing has become read-only after errors.
+func (s *Server) hasStoppedWriting(v *staged) bool {
+	at, _ := s.mounts.At(v.Staging) // checkStaged reports the error
+	return !v.Block && !v.ReadOnly && at != nil && isStopped(at.Options, at.VFSOptions)
+}
+
+// isStopped takes the options of a mount and of its superblock. ext4 sets "ro" up to Linux 6.11, and the two others from 6.15 on.
+func isStopped(mount, superblock string) bool {
+	isFlag := func(option string) bool { return option == "ro" || option == "emergency_ro" || option == "shutdown" }
+	return slices.Contains(strings.Split(mount, ","), "rw") && slices.ContainsFunc(strings.Split(superblock, ","), isFlag)
+}
+
+// spaceOf omits the inodes of CephFS, which has no limit for them and reports meaningless figures.
+func (v *staged) spaceOf(st unix.Statfs_t) storage.Space {
+	space := storage.Space{Total: storage.Bytes(int64(st.Blocks) * st.Frsize), Free: storage.Bytes(int64(st.Bavail) * st.Frsize)}
+	if v.Mount == nil {
+		space.Inodes, space.FreeInodes = int64(st.Files), int64(st.Ffree)
+	}
+	return space
 }
 
 // checkAndAnnounce checks a staged volume, and sets the trailers that describe its problem.

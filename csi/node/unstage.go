@@ -33,6 +33,7 @@ func (s *Server) NodeUnstageVolume(ctx context.Context, req *csi.NodeUnstageVolu
 		return nil, fmt.Errorf("unstage volume %s: %w", req.GetVolumeId(), err)
 	}
 	s.evictions.forget(req.GetVolumeId())
+	s.problems.Delete(req.GetVolumeId())
 	return &csi.NodeUnstageVolumeResponse{}, nil
 }
 
@@ -85,7 +86,7 @@ func (s *Server) detach(ctx context.Context, volume string, handle volumeid.Hand
 		if v != nil {
 			mounter = v.mounter()
 		}
-		if mounter == attach.UserFS && s.fencedSince(ctx, volume) != nil {
+		if mounter == attach.UserFS && (s.evictions.has(volume) || s.fencedSince(ctx, volume) != nil) {
 			return s.cfg.Directories.Discard(ctx, volume) // a fenced ceph-fuse would wait forever to flush
 		}
 		return s.cfg.Directories.Release(ctx, volume, mounter)

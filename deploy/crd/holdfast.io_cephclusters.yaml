@@ -238,6 +238,14 @@ spec:
                 description: DisruptionManagement configures what happens while nodes
                   are drained or down.
                 properties:
+                  failover:
+                    description: |-
+                      Failover says whether the operator fences a dead node, and moves its pods with Holdfast's PVCs to other nodes. The default is
+                      Automatic for a cluster that this version has created, unless TaintOutOfServiceAfter is set. See status.failover.
+                    enum:
+                    - Automatic
+                    - Never
+                    type: string
                   managePodBudgets:
                     type: boolean
                     x-kubernetes-validations:
@@ -5465,6 +5473,10 @@ spec:
                   type: object
                 type: array
                 x-kubernetes-list-type: atomic
+              failover:
+                description: Failover says whether the pods of a dead node move to
+                  other nodes, and how to turn that on.
+                type: string
               fsid:
                 type: string
               health:

@@ -97,7 +97,8 @@ spec:
           else if eq $labels.code "HF-VOLUME-DOWN" }}Stop the processes that use the
           mount point; the volume is then reattached automatically. If it is not,
           run `holdfast volume mount NAME PATH`. If you no longer need the mount,
-          run `holdfast volume umount NAME`.{{ end }}'
+          run `holdfast volume umount NAME`. On Kubernetes, the operator restarts
+          the pods, or the status says why you must delete them.{{ end }}'
         impact: '{{ if eq $labels.code "HF-STACK-DOWN" }}The stack''s volume and file
           system cannot be used. The data is on the disks and is not modified.{{ else
           if eq $labels.code "HF-ARRAY-DOWN" }}If one array is missing, the stack''s
@@ -114,7 +115,7 @@ spec:
           array of a storage stack is not running, or the agent could not read the
           state of the arrays.{{ else if eq $labels.code "HF-VOLUME-DOWN" }}A volume
           that `holdfast volume mount` mounted on this machine is not mounted, or
-          its mount does not work.{{ end }}'
+          its mount or that of a PVC does not work.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-STACK-DOWN|HF-ARRAY-DOWN|HF-VOLUME-DOWN"})
         > 0
       for: 2m
@@ -257,7 +258,8 @@ spec:
           "HF-MACHINE-DOWN" }}Start the machine and run `holdfast up` there, or end
           its maintenance with `holdfast nodes maintenance NAME --end`. If it is lost,
           run `holdfast nodes remove NAME`; if the others have no quorum without it,
-          run `holdfast rescue` first.{{ else if eq $labels.code "HF-MACHINE-REFUSED"
+          run `holdfast rescue` first. On Kubernetes, the status names the PVCs that
+          wait for the node, and the next step.{{ else if eq $labels.code "HF-MACHINE-REFUSED"
           }}If this machine was removed, run `holdfast down --wipe --force` here,
           wipe its disks, and join it again. Reinstall its system first if a thief
           had it.{{ else if eq $labels.code "HF-OSD-DIVERGED" }}To save that data,
@@ -290,14 +292,14 @@ spec:
           }}One monitor is missing. The others still have a majority.{{ else if eq
           $labels.code "HF-DAEMON-CRASHLOOP" }}A daemon has exited three times or
           more within ten minutes.{{ else if eq $labels.code "HF-MACHINE-DOWN" }}A
-          machine of the cluster does not respond, or is in maintenance.{{ else if
-          eq $labels.code "HF-MACHINE-REFUSED" }}Another machine responds, but one
-          of the two refuses the other''s certificate or key. Usually this machine
-          was removed while it was off, and the cluster''s keys were replaced.{{ else
-          if eq $labels.code "HF-OSD-DIVERGED" }}An OSD has run in a second copy of
-          the cluster, which formed while `holdfast rescue` could not reach its machine,
-          or its history cannot be compared with the cluster''s. Holdfast keeps it
-          stopped.{{ end }}'
+          machine of the cluster does not respond, or is in maintenance. On Kubernetes,
+          a node with PVCs does not respond.{{ else if eq $labels.code "HF-MACHINE-REFUSED"
+          }}Another machine responds, but one of the two refuses the other''s certificate
+          or key. Usually this machine was removed while it was off, and the cluster''s
+          keys were replaced.{{ else if eq $labels.code "HF-OSD-DIVERGED" }}An OSD
+          has run in a second copy of the cluster, which formed while `holdfast rescue`
+          could not reach its machine, or its history cannot be compared with the
+          cluster''s. Holdfast keeps it stopped.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-OSD-DOWN|HF-MON-DOWN|HF-DAEMON-CRASHLOOP|HF-MACHINE-DOWN|HF-MACHINE-REFUSED|HF-OSD-DIVERGED"})
         > 0
       for: 15m
@@ -330,7 +332,7 @@ spec:
     - alert: HoldfastVolumeFull
       annotations:
         fix: '{{ if eq $labels.code "HF-VOLUME-FULL" }}Delete files, or run `holdfast
-          volume expand NAME SIZE`; for a Share, enlarge its claim. Then check the
+          volume expand NAME SIZE`; on Kubernetes, enlarge the PVC. Then check the
           programs whose writes have failed.{{ else if eq $labels.code "HF-VOLUME-NEARFULL"
           }}Delete files, or run `holdfast volume expand NAME SIZE`. The volume can
           stay mounted. For a Share, enlarge its claim.{{ end }}'
@@ -343,10 +345,10 @@ spec:
           else if eq $labels.code "HF-VOLUME-NEARFULL" }}https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-nearfull{{
           end }}'
         summary: '{{ if eq $labels.code "HF-VOLUME-FULL" }}A volume that is shared,
-          or mounted on this machine, has no space or no inodes left.{{ else if eq
-          $labels.code "HF-VOLUME-NEARFULL" }}A volume that is shared, or mounted
-          on this machine, has less than a tenth of its space or inodes left.{{ end
-          }}'
+          or mounted on this machine or in a pod, has no space or no inodes left.{{
+          else if eq $labels.code "HF-VOLUME-NEARFULL" }}A volume that is shared,
+          or mounted on this machine, has less than a tenth of its space or inodes
+          left.{{ end }}'
       expr: max by (cluster, instance, code) ({__name__=~"holdfast_(cluster|agent|coordinator)_check",code=~"HF-VOLUME-FULL|HF-VOLUME-NEARFULL"})
         > 0
       for: 5m
@@ -355,7 +357,8 @@ spec:
     - alert: HoldfastVolumeEvicted
       annotations:
         fix: Check the files that were changed at that time. Then repeat `holdfast
-          volume mount NAME PATH` on that machine.
+          volume mount NAME PATH` on that machine. On Kubernetes, the operator restarts
+          the pods, and the Events of the PVC have the time.
         impact: Changes that the client made just before it lost contact may be lost.
           Holdfast mounts the volume again once no process uses the old mount.
         runbook_url: https://github.com/holdfast-storage/holdfast/blob/main/docs/health-codes.md#hf-volume-evicted

@@ -1,12 +1,10 @@
 package kube
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -64,9 +62,8 @@ func testDeadNode(t *testing.T, s *suite) {
 	old := s.rootOf(t, cluster.NodeB, me)
 
 	before := s.blocklist(t) // Ceph's own daemons
-	kubelet := s.child(t, cluster.NodeB, "kubelet")
 	signal := func(sig syscall.Signal) {
-		if err := syscall.Kill(kubelet, sig); err != nil {
+		if err := s.cluster.Signal(cluster.NodeB, "kubelet", sig); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -135,28 +132,6 @@ func (s *suite) blocklist(t *testing.T) []string {
 		}
 	}
 	return found
-}
-
-// child returns the process of a node's service.
-func (s *suite) child(t *testing.T, node, program string) int {
-	t.Helper()
-	parent, err := s.cluster.NodeProcess(node)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, _ := filepath.Glob("/proc/[0-9]*/status")
-	for _, file := range files {
-		data, _ := os.ReadFile(file) // the process may have exited
-		if bytes.HasPrefix(data, []byte("Name:\t"+program+"\n")) && bytes.Contains(data, fmt.Appendf(nil, "\nPPid:\t%d\n", parent)) {
-			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return pid
-		}
-	}
-	t.Fatalf("%s has no %s", node, program)
-	return 0
 }
 
 // firstOfContainer matches the status of a process that is PID 1 in its own PID namespace.

@@ -244,6 +244,14 @@ func longParts() []part {
 			}, "|"),
 			"several machines: joining, the tutorial, commands, mounts and the status on each machine"),
 		{
+			name: "failover-times", minutes: 20, cores: 1.3, holds: "kubernetes", shows: "five power cuts and five broken mounts, with their times",
+			run: []command{test("-timeout 1h -run TestFailoverTimes$", "./tests/kube/operator")},
+		},
+		{
+			name: "failover-busy", minutes: 65, cores: 2, holds: "kubernetes", shows: "an hour with all processors busy moves no pod",
+			run: []command{test("-timeout 2h -run TestBusyNodesStay$", "./tests/kube/operator")},
+		},
+		{
 			name: "operator-disk", minutes: 14, cores: 1, holds: "kubernetes",
 			shows: "Ceph on three nodes of Kubernetes with one disk each: one disk is replaced, and then two at once",
 			run:   []command{test("-timeout 1h -run TestTheOnlyDiskOfANodeIsReplaced$", "./tests/kube/operator")},

@@ -31,6 +31,11 @@ func systemParts() []part {
 			run: []command{test("-timeout 40m -run TestGrowthOnKubernetes$", "./tests/kube/operator")},
 		},
 		{
+			name: "kube-failover", shows: "PostgreSQL survives its node, and broken mounts are repaired", minutes: 14, cores: 1.3,
+			holds: "kubernetes",
+			run:   []command{test("-timeout 60m -run TestFailover$", "./tests/kube/operator")},
+		},
+		{
 			name: "kube-claims", shows: "OSDs and monitors on PersistentVolumeClaims", minutes: 8, cores: 1.2, holds: "kubernetes",
 			run: []command{test("-timeout 40m -run TestClaims$", "./tests/kube/operator")},
 		},

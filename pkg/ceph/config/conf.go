@@ -26,7 +26,7 @@ osd heartbeat grace = 5
 # a share of the grace: heartbeats still count as slow at one second, as with Ceph's defaults
 mon warn on slow ping ratio = 0.2
 mds beacon grace = 8
-`,
+` + confLines(heartbeats),
 	mon: `# elections on one machine do not need the default 5 s
 mon lease = 2
 mon election timeout = 2
@@ -37,32 +37,12 @@ mds reconnect timeout = 10
 `,
 }
 
-// With Ceph's default timeouts, the loss of the machine with the leading monitor, the manager and the MDS pauses CephFS for two minutes.
 var severalMachines = scale{
 	global: `osd pool default size = {size}
 osd pool default min size = {minsize}
 # a cluster may shrink to one OSD; status reports a single copy, instead of a permanent health warning
 mon allow pool size one = true
-# a dead machine is noticed in about 10 s
-osd heartbeat grace = 10
-# a share of the grace: heartbeats still count as slow at one second, as with Ceph's defaults
-mon warn on slow ping ratio = 0.1
-mds beacon grace = 10
-mds beacon mon down grace = 10
-mgr tick period = 1
-mon mgr beacon grace = 12
-mon client ping interval = 3
-mon client ping timeout = 9
-mon client hunt interval = 1
-mon client hunt interval max multiple = 4
-`,
-	mon: `mon lease = 3
-mon election timeout = 3
-`,
-	mds: `# how long a new active MDS waits for the clients that died with its predecessor's machine; it then evicts
-# all others, and a kernel client that was connected to that machine's monitor notices the failure only after 30 to 40 s
-mds reconnect timeout = 30
-`,
+` + confLines(FailoverOptions()),
 	osd: `# a new OSD gets its weight by a plan, so that a single copy is not spread over more machines
 osd crush initial weight = 0
 `,
@@ -95,11 +75,6 @@ crash dir = {dir}/crash
 osd crush chooseleaf type = 0
 {global}# CVE-2021-20288: every client here supports secure global ID reclaim
 auth allow insecure global id reclaim = false
-# the graces above need frequent heartbeats and ticks
-osd heartbeat interval = 1
-mds beacon interval = 1
-mon tick interval = 1
-mon osd adjust heartbeat grace = false
 mon osd min down reporters = 1
 
 [mon]

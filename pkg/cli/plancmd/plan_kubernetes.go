@@ -13,21 +13,22 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/kubectl"
 )
 
-// AddPlanNamespaceFlag adds --namespace to the plan commands. If the flag is set, kubectl runs the command in a coordinator's pod, because
+// AddPlanNamespaceFlag adds --namespace to the plan commands. On Kubernetes, kubectl runs the command in a coordinator's pod, because
 // the pods' addresses are unreachable from outside and the certificate stays in the pod.
 func AddPlanNamespaceFlag(plans *cobra.Command) *cobra.Command {
 	for _, verb := range plans.Commands() {
 		if !slices.Contains([]string{"list", "show", "approve", "pause", "resume", "cancel", "abandon", "watch"}, verb.Name()) {
 			continue
 		}
-		namespace := verb.Flags().StringP("namespace", "n", "",
-			"operate on the CephCluster in this Kubernetes namespace, using kubectl and its current context")
+		console.AddNamespaceFlag(verb)
 		here := verb.RunE
 		verb.RunE = func(cmd *cobra.Command, args []string) error {
-			if !cmd.Flags().Changed("namespace") {
+			namespace, isSelected := console.NamespaceOf(cmd)
+			isElsewhere := slices.ContainsFunc([]string{"certs", "endpoints", "root"}, cmd.Flags().Changed)
+			if !isSelected || isElsewhere && !cmd.Flags().Changed("namespace") {
 				return here(cmd, args)
 			}
-			return runInCoordinatorPod(cmd, *namespace, args)
+			return runInCoordinatorPod(cmd, namespace, args)
 		}
 	}
 	return plans
@@ -49,7 +50,8 @@ func runInCoordinatorPod(cmd *cobra.Command, namespace string, args []string) er
 			line = append(line, "--"+f.Name+"="+f.Value.String())
 		}
 	})
-	fmt.Fprintf(cmd.ErrOrStderr(), "this output is from pod %s: add `-n %s` to any command suggested below\n", pod, shell.Quote(namespace))
+	fmt.Fprintf(cmd.ErrOrStderr(), "this output is from pod %s: add `-n %s` to any command suggested below\n",
+		pod, shell.Quote(client.Namespace))
 	verb := client.Exec(pod, kubectl.CoordinatorContainer, append(line, args...))
 	// the command in the pod prompts
 	if cmd.Flags().Lookup("token") != nil && planConsentOf(cmd) == (planConsent{}) && console.IsInteractive(cmd) {

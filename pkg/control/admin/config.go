@@ -8,11 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/holdfast-storage/holdfast/csi/request/parameter"
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 )
 
 // Options are values of Ceph's options, by section or daemon and then by name.
@@ -94,4 +96,24 @@ func EnsureSnapshotReserve(ctx context.Context, c commands.Conn) error {
 		return err
 	}
 	return commands.ConfigSet(ctx, c, "mds", ceph.MaxSnapshotsOption, strconv.Itoa(ceph.DefaultMaxSnapshots+parameter.ReservedSnapshots))
+}
+
+// EnsureDefaults sets global options, in their order, except those that have a value in any section, and those that need one of these. A
+// later value for a narrower section takes precedence, too.
+func EnsureDefaults(ctx context.Context, c commands.Conn, defaults []config.Setting) error {
+	current, err := commands.ConfigDump(ctx, c)
+	isUsers := map[string]bool{}
+	for _, s := range defaults {
+		values := slices.DeleteFunc(slices.Clone(current), func(o commands.Option) bool { return o.Name != s.Name })
+		isUsers[s.Name] = isUsers[s.Needs] || slices.ContainsFunc(values, func(o commands.Option) bool {
+			return o.Section != "global" || strings.TrimSuffix(o.Value, ".000000") != s.Value
+		})
+		if err == nil && len(values) == 0 && !isUsers[s.Name] {
+			err = commands.ConfigSet(ctx, c, "global", s.Name, s.Value)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("set Holdfast's defaults for Ceph's options: %w", err)
+	}
+	return nil
 }

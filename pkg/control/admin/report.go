@@ -36,6 +36,8 @@ type Evidence struct {
 	Client bool
 	// Absent lists the hosts that do not respond or were stopped, which the service may know before Ceph does.
 	Absent []string
+	// Stalls says which writes may wait although the test write has completed, or is "".
+	Stalls string
 	// Maintenance replaces the warnings that a planned stop causes by the service's own check.
 	Maintenance Maintenance
 	// Causes and Effects hold the service's own health checks. Causes, such as a dead disk, can explain Ceph's checks. Effects, such as a
@@ -74,6 +76,9 @@ func (e Evidence) Report() Report {
 	checks = slices.DeleteFunc(checks, e.Snapshot.isCausedByJob)
 	checks = slices.Concat(checks, e.verdictChecks(verdict), e.sharedNodeChecks(), e.Effects)
 	verdict = withoutAbsentHosts(verdict, facts.OSDs, e.Absent)
+	if e.Stalls != "" && verdict.Writes.Key == health.WritesWork {
+		verdict.Writes = health.Finding{Key: health.WritesUnknown, Text: "unknown: " + e.Stalls}
+	}
 	if e.Client {
 		verdict = verdict.ForClient()
 	}

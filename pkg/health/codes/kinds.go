@@ -18,7 +18,6 @@ func Kinds() []Kind { return []Kind{OneMachine, Members, Kubernetes} }
 func WhyNotReported(c Code, kind Kind) string {
 	const (
 		pods    = "the conditions of the CephCluster name the pods that fail"
-		kubelet = "kubelet has the condition and the usage of each mounted volume"
 		noSpec  = "`holdfast osd prepare` waits for its OSD"
 		alone   = "it needs a second machine"
 	)
@@ -33,12 +32,10 @@ func WhyNotReported(c Code, kind Kind) string {
 			UpIncomplete: "the condition Ready has the reason", UpgradePending: "the task in the CephCluster's status shows the progress",
 			DaemonCrashloop: pods, CSIDown: pods,
 			AddressLost: "the operator replaces a monitor whose address is lost",
-			MachineDown: "the next step of HF-OSD-DOWN names the node that is not ready",
 			HostFull:    "kubelet reports DiskPressure",
 			MemoryLow:   "each daemon fits its caches to the limit of its container",
 			OSDDiskDead: "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
 			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
-			VolumeDown:  kubelet, VolumeEvicted: kubelet,
 			VolumeWaits:        "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
 			VolumeCached:       "only a mount option enables the cache, and the node plugin does not know which other nodes have the volume",
 			VolumeOpen:         "a pod's securityContext and the StorageClass's mountOptions decide that",

@@ -70,11 +70,12 @@ func machineTexts() map[Code]Text {
 			Verify: "`holdfast nodes list` shows every machine as up.",
 		},
 		MachineDown: {
-			Meaning:  "A machine of the cluster does not respond, or is in maintenance.",
+			Meaning:  "A machine of the cluster does not respond, or is in maintenance. On Kubernetes, a node with PVCs does not respond.",
 			Impact:   "Its copies of the data are unavailable. The other lines of `holdfast status` say whether writes continue.",
 			Diagnose: "`holdfast nodes list` shows the machines and their ports. Check that machine's power, network and firewall.",
 			Fix: "Start the machine and run `holdfast up` there, or end its maintenance with `holdfast nodes maintenance NAME --end`. " +
-				"If it is lost, run `holdfast nodes remove NAME`; if the others have no quorum without it, run `holdfast rescue` first.",
+				"If it is lost, run `holdfast nodes remove NAME`; if the others have no quorum without it, run `holdfast rescue` first. " +
+				"On Kubernetes, the status names the PVCs that wait for the node, and the next step.",
 			Verify: "`holdfast nodes list` shows every machine as up.",
 		},
 		UpgradePending: {

@@ -76,7 +76,7 @@ func (c *clusterReconciler) completeStatus(ctx context.Context, cluster *v1alpha
 	if upkeep := c.observer.UpkeepOf(name); upkeep != nil {
 		own = append(own, upkeep.Checks()...)
 	}
-	own = slices.Concat(own, c.reserveChecks(name), versionChecks(c.version.Load()))
+	own = slices.Concat(own, c.reserveChecks(name), versionChecks(c.version.Load()), c.failover.Checks(&cluster.Status))
 	c.ownChecks.Store(name.Name, own)
 	// Update the health even after a failure, so that the status does not keep an outdated verdict. Skip the update while the first
 	// observation is pending. That is safe because the observation has a time limit, and triggers a reconcile when it finishes.

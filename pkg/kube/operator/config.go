@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/health"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
@@ -86,6 +87,9 @@ func (c *clusterReconciler) reconcileConfig(
 			refused = nil
 		}
 		c.configWarnings.Set("spec.cephConfig: ", refused)
+		if err == nil {
+			err = admin.EnsureDefaults(ctx, reached, config.FailoverOptions())
+		}
 		return errors.Join(admin.RestoreInitialWeight(ctx, reached), err, setRatios(ctx, reached, storage, seen.TotalOSDs() == 0))
 	}, func() { c.observer.Notify(c.jobs.Lifetime, name) })
 	if !seen.Status.MgrMap.Available {

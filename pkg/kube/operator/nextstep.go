@@ -69,7 +69,7 @@ func downOSDSteps(cluster *v1alpha1.CephCluster, seen observe.Observation, nodes
 
 func deadNodeStep(node decide.Member) string {
 	step := "node " + node.Name + " is not ready: bring it back"
-	if node.Taken {
+	if node.Taken || node.HasFailedOver {
 		return step
 	}
 	return fmt.Sprintf("%s. If it is powered off and its pods must move, run `%s`, and remove the taint when it is back",

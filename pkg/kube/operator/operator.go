@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/backups"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/disruption"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/failover"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/pods"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/rescue"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/resources"
@@ -86,6 +87,7 @@ func Run(ctx context.Context, c Config) error {
 	clusters.build = func() *clusterReconciler {
 		r := newClusterReconciler(ctx, c, clusters.api)
 		r.imageByFlag, r.pullSecrets, r.tenantKinds, r.observer.Changes = imageByFlag, own.ImagePullSecrets, tenants, clusters.changes
+		r.disruption.SignOfLife = tenants.failover.SignOfLife
 		return r
 	}
 	clusters.reconciler.Store(clusters.build())
@@ -140,8 +142,9 @@ func newManager(c Config) (ctrl.Manager, error) {
 
 // tenantKinds are the controllers that read claims in all namespaces, and so need a client without a cache. They outlive a CephCluster.
 type tenantKinds struct {
-	backups *backups.Controller
-	shares  *shares.Controller
+	backups  *backups.Controller
+	shares   *shares.Controller
+	failover *failover.Watcher
 }
 
 func setUpTenantKinds(manager ctrl.Manager, c *currentCluster) (t tenantKinds, err error) {
@@ -152,6 +155,13 @@ func setUpTenantKinds(manager ctrl.Manager, c *currentCluster) (t tenantKinds, e
 		return t, fmt.Errorf("reach Kubernetes: %w", err)
 	}
 	api = client.WithFieldOwner(api, string(workloads.FieldOwner))
+	t.failover = &failover.Watcher{
+		API: api, Cache: manager.GetClient(), Namespace: c.Namespace, Dialer: c.Dialer, Log: c.Log, Elected: manager.Elected(),
+		Notify: func(ctx context.Context, name types.NamespacedName) { c.get().observer.Notify(ctx, name) },
+	}
+	if err := manager.Add(t.failover); err != nil {
+		return t, err
+	}
 	copies, err := setUpMirrors(manager, api, c)
 	if err != nil {
 		return t, err

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/kube/conditions"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/failover"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/keyrotation"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
@@ -151,7 +152,7 @@ func (p *clusterPass) identify(ctx context.Context) (err error) {
 		return err
 	}
 	p.status.FSID, p.objects = p.id.FSID, p.c.objects(p.cluster, p.id.FSID)
-	p.objects.Image = p.image.Name
+	p.objects.Image, p.status.Failover = p.image.Name, failover.Describe(p.cluster.Spec, p.id)
 	return nil
 }
 

@@ -124,16 +124,25 @@ func (c *clusterReconciler) lastOwnChecks(cluster string) []health.Check {
 func (c *clusterReconciler) healthReport(ctx context.Context, cluster *v1alpha1.CephCluster, seen observe.Observation) admin.Report {
 	nodes, _ := observe.Members(ctx, c.Client, nil) // without them, the advice is only less specific
 	seen.Jobs = c.waiting.jobsOf(client.ObjectKeyFromObject(cluster))
+	seen.Stalls = c.failover.Findings().Stalls
 	return evaluateHealth(cluster, seen, nodes, c.lastOwnChecks(cluster.Name)...)
 }
 
 func evaluateHealth(
 	cluster *v1alpha1.CephCluster, seen observe.Observation, nodes []decide.Member, own ...health.Check,
 ) admin.Report {
-	return admin.Evidence{
-		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Effects: own,
+	e := admin.Evidence{
+		Snapshot: seen.Snapshot, Err: errors.Unwrap(seen.Err), Probe: seen.Probe, Stalls: seen.Stalls,
 		Action: func(code codes.Code) string { return nextStep(cluster, seen, nodes, code) },
-	}.Report()
+	}
+	for _, check := range own {
+		if check.Code == string(codes.MachineDown) {
+			e.Causes = append(e.Causes, check)
+		} else {
+			e.Effects = append(e.Effects, check)
+		}
+	}
+	return e.Report()
 }
 
 // setHealthStatus puts the verdict and the health checks into a cluster's status. A cluster whose health is HEALTH_ERR or unknown is not

@@ -65,7 +65,7 @@ func (c *scene) crashOSD() {
 	})))
 }
 
-func volumeHas(space csiclient.Space) func(*scene) {
+func volumeHas(space storage.Space) func(*scene) {
 	return func(c *scene) {
 		c.s.mounts.Record([]mounts.Status{{MountCheck: csiclient.MountCheck{Volume: csiclient.Volume{Space: &space},
 			State: csiclient.MountWorks}}})
@@ -141,10 +141,10 @@ func alertCases() []alertCase {
 		{"a daemon ends again and again", "HoldfastOSDDown", codes.DaemonCrashloop, (*scene).crashOSD},
 		{"an OSD is nearly full", "HoldfastNearFull", codes.PoolNearFull, cephSays("OSD_NEARFULL")},
 		{"the host is nearly full", "HoldfastNearFull", codes.HostNearFull, func(c *scene) { c.seen.HostFree = storage.GiB }},
-		{"a volume is nearly full", "HoldfastVolumeFull", codes.VolumeNearFull, volumeHas(csiclient.Space{Total: 1000, Free: 99})},
-		{"a volume is full", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 9})},
-		{"a volume has no inodes", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(csiclient.Space{Total: 1000, Free: 900, Inodes: 50})},
-		{"a volume has a tenth left", "", "", volumeHas(csiclient.Space{Total: 1000, Free: 100})},
+		{"a volume is nearly full", "HoldfastVolumeFull", codes.VolumeNearFull, volumeHas(storage.Space{Total: 1000, Free: 99})},
+		{"a volume is full", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(storage.Space{Total: 1000, Free: 9})},
+		{"a volume has no inodes", "HoldfastVolumeFull", codes.VolumeFull, volumeHas(storage.Space{Total: 1000, Free: 900, Inodes: 50})},
+		{"a volume has a tenth left", "", "", volumeHas(storage.Space{Total: 1000, Free: 100})},
 		{"PGs lack copies", "HoldfastRedundancyLow", codes.DataDegraded, cephSays("PG_DEGRADED")},
 		{"copies share a node", "HoldfastRedundancyLow", codes.CopiesShareNode, func(c *scene) { c.seen.Copies.SharedNodes = []string{"n1"} }},
 		{"an array is rebuilt", "HoldfastRedundancyLow", codes.ArrayDegraded, func(c *scene) {

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/smbfiles"
@@ -53,7 +52,7 @@ func preparationOf(s share.Share) preparation {
 
 type measurement struct {
 	err   error // why the volume cannot be used
-	space csiclient.Space
+	space storage.Space
 	pool  string // "" if unknown
 
 	preparation  preparation
@@ -136,7 +135,7 @@ func listEarlier(dir string, subvolumes []string) ([]snapshot, error) {
 	return listEarlierSnapshots(dir, subvolumes)
 }
 
-func (i *inspector) readSpace(dir string) (space csiclient.Space, pool string, err error) {
+func (i *inspector) readSpace(dir string) (space storage.Space, pool string, err error) {
 	fd, err := openMount(dir)
 	if err != nil {
 		return space, "", err
@@ -156,7 +155,7 @@ func (i *inspector) readSpace(dir string) (space csiclient.Space, pool string, e
 		pool = string(value[:n])
 	}
 	block := storage.Bytes(fs.Frsize)
-	return csiclient.Space{Total: storage.Bytes(fs.Blocks) * block, Free: storage.Bytes(fs.Bavail) * block}, pool, nil
+	return storage.Space{Total: storage.Bytes(fs.Blocks) * block, Free: storage.Bytes(fs.Bavail) * block}, pool, nil
 }
 
 // announce makes NFS clients read .snap again after the snapshots have changed. With Ceph 16, .snap has the change attribute of its parent.

@@ -17,7 +17,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/base/jsonrpc"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -52,7 +51,7 @@ type Report struct {
 	Generation int                                          `json:"generation,omitempty"`
 	Revision   uint64                                       `json:"revision"` // of the last Config that all servers have loaded
 	Status     map[share.Protocol]map[share.ID]share.Status `json:"status"`
-	Space      map[share.ID]csiclient.Space                 `json:"space"`
+	Space      map[share.ID]storage.Space                   `json:"space"`
 	// Clients lists the server's Ceph clients. The caller must record them, and fence all other recorded ones.
 	Clients map[ceph.ClientAddress]share.ID `json:"clients"`
 	Notes   []string                        `json:"notes,omitempty"`
@@ -145,7 +144,7 @@ func (s *server) apply(ctx context.Context, spec Spec) (Report, error) {
 }
 
 func (s *server) applyServers(ctx context.Context, spec Spec, mayStart bool) (Report, error) {
-	r := Report{Generation: Generation, Space: map[share.ID]csiclient.Space{}, HasRawNames: map[share.ID]bool{}}
+	r := Report{Generation: Generation, Space: map[share.ID]storage.Space{}, HasRawNames: map[share.ID]bool{}}
 	volumes, isMeasured := map[share.ID]share.Status{}, true
 	for id, m := range s.mounts {
 		if volumes[id] = m.status(spec.Recorded); volumes[id].Responds() {

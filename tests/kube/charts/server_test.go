@@ -169,6 +169,20 @@ func (s server) expect(t *testing.T, want, stdin string, arguments ...string) {
 func testPolicies(t *testing.T, s server) {
 	s.expect(t, "holdfast-taints", "", asOperator, "label", "node", "n1", "a=b")
 	s.expect(t, "", "", asOperator, "taint", "node", "n1", "node.kubernetes.io/out-of-service=holdfast:NoExecute")
+	s.expect(t, "", "", asOperator, "taint", "node", "n1", "holdfast.io/failover:NoSchedule", "holdfast.io/repair:NoSchedule")
+	s.expect(t, "holdfast-taints", "", asOperator, "taint", "node", "n1", "holdfast.io/failover:NoExecute")
+	const ours, theirs = `"kubernetes.io/csi/rbd.csi.holdfast.io^a"`, `"kubernetes.io/csi/rbd.csi.ceph.com^a"`
+	setStatus := func(fields string) []string {
+		return []string{"patch", "node", "n1", "--subresource=status", "--type=merge", "--patch", `{"status": {` + fields + `}}`}
+	}
+	s.kubectl(t, "", setStatus(`"volumesInUse": [`+ours+","+theirs+"]")...)
+	s.expect(t, "", "", append(setStatus(`"volumesInUse": [`+theirs+"]"), asOperator)...)
+	s.expect(t, "status.volumesInUse", "", append(setStatus(`"volumesInUse": [`+ours+"]"), asOperator)...)
+	s.expect(t, "status.volumesInUse", "", append(setStatus(`"addresses": [{"type": "InternalIP", "address": "10.0.0.1"}]`), asOperator)...)
+	s.kubectl(t, "{apiVersion: v1, kind: ServiceAccount, metadata: {name: bare}}", "--namespace=default", "create", "--filename=-")
+	s.kubectl(t, "{apiVersion: v1, kind: Pod, metadata: {name: bare}, spec: {serviceAccountName: bare, containers: [{name: a, image: a}]}}",
+		"--namespace=default", "create", "--filename=-")
+	s.expect(t, "holdfast-pods", "", asOperator, "--namespace=default", "delete", "pod", "bare")
 	s.expect(t, "holdfast-taints", "", asOperator, "annotate", "node", "n1", "a=b")
 	s.expect(t, "", "", asOperator, "annotate", "node", "n1", "karpenter.sh/do-not-repair=true", "holdfast.io/pinned-by=storage/ceph")
 	s.expect(t, "holdfast-claims", "", asOperator, "--namespace=default", "create", "secret", "generic", "a")

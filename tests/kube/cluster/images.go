@@ -115,12 +115,17 @@ func (c *Cluster) addImage(ctx context.Context, tag string, release int, bin str
 	if err := c.buildImage(ctx, name, release, bin, file); err != nil {
 		return "", err
 	}
+	return name, c.importOnce(ctx, file)
+}
+
+// importOnce imports an archive into all nodes, and removes it.
+func (c *Cluster) importOnce(ctx context.Context, file string) error {
 	for _, node := range c.NodeNames() {
 		if err := c.importImage(ctx, node, file); err != nil {
-			return "", err
+			return err
 		}
 	}
-	return name, os.Remove(file)
+	return os.Remove(file)
 }
 
 // buildImage builds an image from the programs in bin and a Ceph release; 0 selects the default release.

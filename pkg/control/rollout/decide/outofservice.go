@@ -14,6 +14,8 @@ type Member struct {
 	// Taken is true if the node has the out-of-service taint, so Kubernetes detaches its volumes. Ours is true if the operator set the
 	// taint.
 	Taken, Ours bool
+	// HasFailedOver is true if the operator has moved the node's pods itself.
+	HasFailedOver bool
 	// Volumes counts the volumes that are attached to the node.
 	Volumes int
 	// Lives names a daemon that Ceph still sees as up, which proves that the node is alive, such as "osd.3"; "" if there is none.

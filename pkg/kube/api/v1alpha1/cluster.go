@@ -340,6 +340,10 @@ type CephClusterStatus struct {
 	Usable string `json:"usable,omitempty"`
 	// +optional
 	Used string `json:"used,omitempty"`
+	// Failover says whether the pods of a dead node move to other nodes, and how to turn that on.
+	//
+	// +optional
+	Failover string `json:"failover,omitempty"`
 	// Task is the work in progress, such as moving data to new OSDs.
 	//
 	// +optional

@@ -14,6 +14,21 @@ const (
 	RestoreMonitors = "monitors"
 )
 
+// Stay is an annotation on a pod or a PVC. With the value "true", the operator neither moves the pod off a dead node nor restarts it.
+const Stay = "holdfast.io/stay"
+
+// The operator's taints keep new pods off a node that is dead, and off one that must first release a broken mount.
+const (
+	TaintFailover = "holdfast.io/failover"
+	TaintRepair   = "holdfast.io/repair"
+)
+
+// The values of DisruptionManagement.Failover.
+const (
+	FailoverAutomatic = "Automatic"
+	FailoverNever     = "Never"
+)
+
 // defaultMaintenanceMinutes is the default of OSDMaintenanceTimeout, in minutes.
 const defaultMaintenanceMinutes = 30
 
@@ -37,6 +52,12 @@ type DisruptionManagement struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+(s|m|h))+$') && duration(self) >= duration('1m')",message="spec.disruptionManagement.osdOutAfter: want at least 1m, such as 30m, so that a node reboot does not make Ceph move data"
 	OSDOutAfter string `json:"osdOutAfter,omitempty"`
+	// Failover says whether the operator fences a dead node, and moves its pods with Holdfast's PVCs to other nodes. The default is
+	// Automatic for a cluster that this version has created, unless TaintOutOfServiceAfter is set. See status.failover.
+	//
+	// +optional
+	// +kubebuilder:validation:Enum=Automatic;Never
+	Failover string `json:"failover,omitempty"`
 	// TaintOutOfServiceAfter is how long a node must be not ready before the operator adds the taint node.kubernetes.io/out-of-service,
 	// which moves its pods and volumes to other nodes. The operator only does so if all volumes on the node are Holdfast's and can be
 	// fenced. The default is never.
@@ -45,6 +66,11 @@ type DisruptionManagement struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+(s|m|h))+$') && duration(self) >= duration('1m')",message="spec.disruptionManagement.taintOutOfServiceAfter: want at least 1m, such as 5m, so that a node reboot does not evict the node's pods"
 	TaintOutOfServiceAfter string `json:"taintOutOfServiceAfter,omitempty"`
+}
+
+// FailsOver applies the default of Failover.
+func (d DisruptionManagement) FailsOver(isNewCluster bool) bool {
+	return d.Failover == FailoverAutomatic || d.Failover == "" && isNewCluster && d.TaintOutOfServiceAfter == ""
 }
 
 // OutOfServiceAfter returns how long a node must be NotReady before it is tainted as out of service. Zero means that nodes are never

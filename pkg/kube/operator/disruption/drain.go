@@ -39,6 +39,8 @@ type Controller struct {
 	Observer  *observe.Observer
 	Jobs      *observe.Jobs
 	Workloads *workloads.Controller
+	// SignOfLife, which may be nil, returns what Ceph hears of a node whose kubelet is silent, or "".
+	SignOfLife func(node string) string
 
 	drains drainHistory
 }

@@ -26,9 +26,6 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/workloads"
 )
 
-// attachedPrefix starts the names of CSI volumes in a node's status: attachedPrefix + DRIVER^HANDLE.
-const attachedPrefix = "kubernetes.io/csi/"
-
 // outOfServiceMarker taints dead nodes as out of service. Kubernetes then deletes their pods and detaches their volumes. Before another
 // node gets a volume, the CSI controller fences the dead node's Ceph clients. Fencing makes the taint safe even if the node is actually
 // alive, so a node is only tainted if all its volumes can be fenced.
@@ -104,7 +101,9 @@ func (u *outOfServiceMarker) reconcile(ctx context.Context, now time.Time) error
 		if !m.Silent(u.gracePeriod, now) || m.Taken {
 			return nil
 		}
-		m.Lives = u.liveDaemon(n.Name)
+		if m.Lives = u.observed.LiveDaemon(n.Name, u.monitors); m.Lives == "" && u.SignOfLife != nil {
+			m.Lives = u.SignOfLife(n.Name)
+		}
 		m.Volumes, m.Keeps, err = u.checkAttachments(ctx, n, attached.Items)
 		return err
 	})
@@ -125,22 +124,6 @@ func (u *outOfServiceMarker) reconcile(ctx context.Context, now time.Time) error
 		waits = append(waits, fmt.Sprintf("%s is not ready, but its volumes stay attached: %s", name, next.Waits[name]))
 	}
 	return conditions.Busy(strings.Join(waits, "; "))
-}
-
-// liveDaemon names a daemon on a node that Ceph considers up; "" if there is none.
-func (u *outOfServiceMarker) liveDaemon(node string) string {
-	at := u.observed.Nodes
-	for _, osd := range slices.Sorted(maps.Keys(at)) {
-		if at[osd] == node && !slices.Contains(u.observed.DownOSDs(), osd) {
-			return fmt.Sprintf("osd.%d", osd)
-		}
-	}
-	for _, m := range u.monitors {
-		if m.Node == node && slices.Contains(u.observed.Status.Quorum, m.ID) {
-			return "mon." + m.ID
-		}
-	}
-	return ""
 }
 
 // checkAttachments counts a node's attached volumes, and returns why one of them cannot be fenced, or "".
@@ -172,7 +155,7 @@ func (u *outOfServiceMarker) checkAttachments(
 		if driver := storage.Driver(v.Spec.CSI.Driver); driver != storage.RBD && driver != storage.CephFS {
 			return volumes, fmt.Sprintf("the node's volume %s is managed by the driver %s, which might not fence the node", name, driver), nil
 		}
-		listed := attachedPrefix + v.Spec.CSI.Driver + "^" + v.Spec.CSI.VolumeHandle
+		listed := observe.AttachedPrefix + v.Spec.CSI.Driver + "^" + v.Spec.CSI.VolumeHandle
 		known[listed] = true
 		if reason, err := u.whyNotFenceable(ctx, n.Name, v.Spec.CSI.VolumeHandle, used[listed]); err != nil || reason != "" {
 			return volumes, fmt.Sprintf("its volume %s %s", name, reason), err
@@ -198,14 +181,8 @@ func (u *outOfServiceMarker) whyNotFenceable(ctx context.Context, node, handle s
 		return err.Error(), nil
 	case err != nil:
 		return "", fmt.Errorf("read the Ceph clients that node %s uses for a volume: %w", node, err)
-	case note == nil && used:
-		return "cannot be fenced: the node has not recorded which Ceph client it uses for the volume", nil
-	case note != nil && note.Value.Unknown != "":
-		return fmt.Sprintf("cannot be fenced: the node attached the volume with %s and could not identify its Ceph client",
-			note.Value.Unknown), nil
-	default:
-		return "", nil
 	}
+	return fence.WhyNotFenceable(note, used), nil
 }
 
 // setOutOfService sets or removes the taint, and emits an Event with the reason. If the node was modified concurrently, it returns a

@@ -49,7 +49,9 @@ func volume(name, driver string) []client.Object {
 	}
 }
 
-func listed(driver, volume string) string { return attachedPrefix + driver + "^handle-" + volume }
+func listed(driver, volume string) string {
+	return observe.AttachedPrefix + driver + "^handle-" + volume
+}
 
 func TestADeadNodeLosesItsVolumesOnlyIfAllCanBeFenced(t *testing.T) {
 	const rbd, other = string(storage.RBD), "ebs.csi.aws.com"

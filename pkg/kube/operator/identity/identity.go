@@ -48,6 +48,15 @@ const (
 // annotationFormed is set on the Secret once the monitors are placed. From then on they have stores, and must not be created elsewhere.
 const annotationFormed = "holdfast.io/formed"
 
+// annotationFailover is on the Secret of a cluster that was created when failover was the default. Other clusters were told to omit a field
+// in order to have none.
+const annotationFailover = "holdfast.io/failover-by-default"
+
+// FailsOver reports whether the pods of the cluster's dead nodes are moved.
+func (id Identity) FailsOver(spec v1alpha1.CephClusterSpec) bool {
+	return spec.DisruptionManagement.FailsOver(id.Secret.Annotations[annotationFailover] != "")
+}
+
 // Formed reports whether the cluster's monitors have been placed.
 func (id Identity) Formed() bool { return id.Secret.Annotations[annotationFormed] != "" }
 
@@ -92,6 +101,7 @@ func Ensure(
 		if makeErr != nil {
 			return Identity{}, makeErr
 		}
+		metav1.SetMetaDataAnnotation(&created.ObjectMeta, annotationFailover, "true")
 		if err = api.Create(ctx, created, workloads.FieldOwner); err == nil {
 			secret = *created
 		}

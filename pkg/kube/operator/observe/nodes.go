@@ -117,10 +117,12 @@ func isDrainTaint(taint corev1.Taint) bool {
 	return slices.Contains([]string{"karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"}, taint.Key)
 }
 
-// IsLifecycleTaint reports whether a taint is one that Kubernetes or an autoscaler sets when a node is unhealthy or about to be drained.
+// IsLifecycleTaint reports whether a taint is one that Kubernetes, an autoscaler or the operator sets on a node that is unhealthy or
+// about to be drained.
 func IsLifecycleTaint(taint corev1.Taint) bool {
 	return slices.ContainsFunc([]string{
 		"node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "karpenter.sh/",
+		v1alpha1.TaintFailover, v1alpha1.TaintRepair,
 	}, func(prefix string) bool { return strings.HasPrefix(taint.Key, prefix) })
 }
 
@@ -190,6 +192,7 @@ func Members(ctx context.Context, api client.Reader, look func(*corev1.Node, *de
 			}
 		}
 		for _, taint := range n.Spec.Taints {
+			m.HasFailedOver = m.HasFailedOver || taint.Key == v1alpha1.TaintFailover
 			if taint.Key == corev1.TaintNodeOutOfService {
 				m.Taken, m.Ours = true, taint.Value == OperatorTaintValue
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
+	"github.com/holdfast-storage/holdfast/pkg/ceph/daemon"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/osd"
 	"github.com/holdfast-storage/holdfast/pkg/control/admin"
 	"github.com/holdfast-storage/holdfast/pkg/health"
@@ -36,6 +37,8 @@ type Observation struct {
 	Usable, Used storage.Bytes
 	// Unready is the result of findUnreadyOSDs. The observer leaves it empty.
 	Unready []string
+	// Stalls is that of admin.Evidence. The observer leaves it empty.
+	Stalls string
 }
 
 // AgentReports holds the reports that the agents stored in the monitors about disks that are not OSDs.
@@ -123,8 +126,29 @@ func Take(ctx context.Context, c ceph.Cluster, snapshots *admin.Observer) (o Obs
 	if err != nil {
 		return Observation{}, err
 	}
-	o.Nodes, o.Agents, o.Versions = map[int]string{}, parseAgentReports(stored), running.String()
-	o.Claims, o.Buckets = devicesets.ParseRecords(stored, o.OSDMap.OSDs), map[string]string{}
+	o.Agents, o.Versions = parseAgentReports(stored), running.String()
+	o.locateOSDs(stored)
+	if o.Copies.Footprint != nil {
+		o.Usable, o.Used = capacity(o.Copies.Footprint, o.Pools, o.Usage, o.CrushHosts())
+	}
+	return o, nil
+}
+
+// TakeDaemons reads only what LiveDaemon needs. It does not wait for a manager.
+func TakeDaemons(ctx context.Context, c ceph.Cluster) (o Observation, err error) {
+	if o.Status, err = commands.GetStatus(ctx, c); err != nil {
+		return o, err
+	}
+	if o.OSDMap, err = commands.OSDDump(ctx, c); err != nil {
+		return o, err
+	}
+	stored, err := commands.ConfigKeyDump(ctx, c, agentsPrefix)
+	o.locateOSDs(stored)
+	return o, err
+}
+
+func (o *Observation) locateOSDs(stored map[string]string) {
+	o.Nodes, o.Claims, o.Buckets = map[int]string{}, devicesets.ParseRecords(stored, o.OSDMap.OSDs), map[string]string{}
 	for key, bucket := range stored {
 		if node, isBucket := strings.CutPrefix(key, osd.BucketsPrefix); isBucket {
 			o.Buckets[node] = bucket
@@ -142,10 +166,21 @@ func Take(ctx context.Context, c ceph.Cluster, snapshots *admin.Observer) (o Obs
 			o.Nodes[one.ID] = node
 		}
 	}
-	if o.Copies.Footprint != nil {
-		o.Usable, o.Used = capacity(o.Copies.Footprint, o.Pools, o.Usage, o.CrushHosts())
+}
+
+// LiveDaemon names an OSD or a monitor on a node that Ceph considers up, or returns "".
+func (o Observation) LiveDaemon(node string, monitors []daemon.Monitor) string {
+	for _, osd := range slices.Sorted(maps.Keys(o.Nodes)) {
+		if o.Nodes[osd] == node && !slices.Contains(o.DownOSDs(), osd) {
+			return fmt.Sprintf("osd.%d", osd)
+		}
 	}
-	return o, nil
+	for _, m := range monitors {
+		if m.Node == node && slices.Contains(o.Status.Quorum, m.ID) {
+			return "mon." + m.ID
+		}
+	}
+	return ""
 }
 
 // maxDisksLeft limits the number of entries in a cluster's status.disksLeft.

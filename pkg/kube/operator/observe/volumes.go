@@ -20,6 +20,9 @@ import (
 // MaxListedNames is how many of an object's contents are listed by name.
 const MaxListedNames = 3
 
+// AttachedPrefix starts the names of CSI volumes in a node's status: AttachedPrefix + DRIVER^HANDLE.
+const AttachedPrefix = "kubernetes.io/csi/"
+
 // ClusterIDs has the IDs that volume handles and StorageClasses use for a cluster, each with the ID that the CSI services resolve it to.
 type ClusterIDs map[string]storage.ClusterID
 

@@ -54,6 +54,7 @@ func NewClient(t *testing.T, objects ...client.Object) client.WithWatch {
 	cluster.Spec.Mon.Count, cluster.Spec.Mgr.Count = 3, 1
 	return fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(cluster, &v1alpha1.CephBlockPool{}).
 		WithIndex(&corev1.Event{}, "type", func(o client.Object) []string { return []string{o.(*corev1.Event).Type} }).
+		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
 		WithObjects(append(objects, cluster)...).Build()
 }
 

@@ -23,7 +23,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/holdfast-storage/holdfast/csi/csiclient"
 	"github.com/holdfast-storage/holdfast/pkg/base/pki"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
@@ -47,7 +46,7 @@ type bed struct {
 
 	specs        map[string]shareserver.Spec // the last one, by the pod's address
 	isSilent     bool                        // the servers do not respond
-	space        *csiclient.Space            // nil while the servers do not reach the volume
+	space        *storage.Space              // nil while the servers do not reach the volume
 	isCephFSDown bool
 	callsLeft    int // at 0, the operator's changes fail
 }
@@ -55,7 +54,7 @@ type bed struct {
 func newBed(t *testing.T, change func(*corev1.PersistentVolumeClaim, *corev1.PersistentVolume)) *bed {
 	b := &bed{
 		T: t, ceph: cephtest.NewFake(), users: map[string]bool{}, key: client.ObjectKey{Namespace: "family", Name: "photos"},
-		specs: map[string]shareserver.Spec{}, callsLeft: -1, space: &csiclient.Space{Total: storage.GiB, Free: storage.GiB},
+		specs: map[string]shareserver.Spec{}, callsLeft: -1, space: &storage.Space{Total: storage.GiB, Free: storage.GiB},
 	}
 	named, scheme := metav1.ObjectMeta{Namespace: b.key.Namespace, Name: b.key.Name, UID: "1"}, runtime.NewScheme()
 	b.must(errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), storagev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
@@ -209,7 +208,7 @@ func (s serverModel) RoundTrip(r *http.Request) (*http.Response, error) {
 			report.Status = map[share.Protocol]map[share.ID]share.Status{share.SMB: {spec.LastID: {State: share.Available}}}
 		}
 		if s.bed.space != nil {
-			report.Space = map[share.ID]csiclient.Space{spec.LastID: *s.bed.space}
+			report.Space = map[share.ID]storage.Space{spec.LastID: *s.bed.space}
 		}
 		return report, spec.Check()
 	})

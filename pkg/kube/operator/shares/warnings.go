@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-storage/holdfast/csi/csiclient"
+	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
 	"github.com/holdfast-storage/holdfast/pkg/share"
 	"github.com/holdfast-storage/holdfast/pkg/share/shareapi"
@@ -22,7 +22,7 @@ import (
 const unpreparedWarning = "the SMB users may be unable to change the claim's files. With spec.smb.prepareFiles: true, " +
 	shareapi.PrepareEffect + ". With false, this warning ends"
 
-func spaceOf(s csiclient.Space) v1alpha1.ShareSpace {
+func spaceOf(s storage.Space) v1alpha1.ShareSpace {
 	switch {
 	case s.IsFull():
 		return v1alpha1.ShareFull
