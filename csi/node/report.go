@@ -179,7 +179,37 @@ func (s *Server) confirm(ctx context.Context, found fence.Problem) {
 	if s.diagnose(ctx, found.Volume).Condition == found.Condition && ctx.Err() == nil {
 		s.problems.Store(found.Volume, found)
 		s.cfg.Log.Warn("a mount has a problem", logging.KeyVolume, found.Volume, "condition", found.Condition, "text", found.Text)
+		if found.Condition == fence.Dead && s.cfg.Driver == storage.CephFS {
+			if err := s.evictGoneClients(ctx, found.Volume); err != nil {
+				s.cfg.Log.Warn("cannot evict a client that has exited", logging.KeyVolume, found.Volume, logging.KeyError, err)
+			}
+		}
 	}
+}
+
+// evictGoneClients ends the sessions of a volume's killed clients. All other clients would wait a minute for their capabilities.
+func (s *Server) evictGoneClients(ctx context.Context, volume string) error {
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	defer cancel()
+	v, err := s.current(volume)
+	if err != nil || v == nil {
+		return err
+	}
+	_, note, err := s.noteOf(ctx, volume)
+	if err != nil || note == nil {
+		return err
+	}
+	conn, err := s.connectNoSecrets(ctx, v.Cluster)
+	for _, c := range note.Value.Clients {
+		lives := true
+		if err == nil {
+			lives, err = s.isClientAlive(ctx, volume, c)
+		}
+		if err == nil && !lives {
+			err = conn.Fence(ctx, c.Address, time.Hour)
+		}
+	}
+	return err
 }
 
 // diagnose returns a problem without a condition if the volume is fine, or no longer staged.

@@ -180,7 +180,7 @@ func testKilledFuse(t *testing.T, b bed) {
 }
 
 func testFullClaim(t *testing.T, b bed) {
-	b.tenant(t, "exec", "clients", "--container=rbd", "--", "sh", "-c", "busybox fallocate -l 310M /own/large")
+	b.tenant(t, "exec", "clients", "--container=rbd", "--", "sh", "-c", "busybox fallocate -l 290M /own/large")
 	b.awaitStatusText(t, "checks", "a PVC is nearly full: default/neighbour")
 	if list, err := b.pluginOutput(t, "", "plan", "list", "--all", "--output=json"); err != nil {
 		t.Errorf("without --namespace, the plugin lists the plans %s: %v", list, err)

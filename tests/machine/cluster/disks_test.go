@@ -28,7 +28,7 @@ func (m *machine) separateDisk(size string) string {
 	dir, err := os.MkdirTemp(l.dir, "memory")
 	l.must(err)
 	l.must(unix.Mount("tmpfs", dir, "tmpfs", 0, ""))
-	l.t.Cleanup(func() { l.must(unix.Unmount(dir, unix.MNT_DETACH)) })
+	l.mounts = append(l.mounts, dir)
 	return m.diskIn(dir, size)
 }
 

@@ -51,11 +51,12 @@ func newLab(t testing.TB, n int) *lab {
 
 	// Each step has its own cleanup function, so that a step that fails does not skip the others.
 	t.Cleanup(func() { l.must(os.RemoveAll(l.dir)) })
-	t.Cleanup(func() { l.must(loop.DetachBelow(l.dir, func() {})) })
 	t.Cleanup(func() {
-		for _, point := range l.mounts {
-			l.must(unix.Unmount(point, unix.MNT_DETACH))
-		}
+		l.must(loop.DetachBelow(l.dir, func() {
+			for _, point := range l.mounts {
+				l.must(unix.Unmount(point, unix.MNT_DETACH))
+			}
+		}))
 	})
 	t.Cleanup(l.reportLogs)
 	l.network = l.startHolder("switch", unix.CLONE_NEWNET)
