@@ -89,6 +89,16 @@ func (b bed) awaitWhole(t *testing.T) {
 	})
 	b.longestPause(t, "clients", "commits", time.Now())
 	b.writesGoOn(t, b.NodeNames()...)
+	b.awaitJobBesideDatabase(t)
+}
+
+func (b bed) awaitJobBesideDatabase(t *testing.T) {
+	t.Helper()
+	_, node := b.database(t)
+	eventually(t, "the Job's pod on "+node, func() (bool, string) {
+		out := b.tenant(t, "get", "pods", "--selector=job-name=job", "--output=jsonpath={.items[*].spec.nodeName} {.items[*].status.phase}")
+		return out == node+" Running", out
+	})
 }
 
 // checkDatabase compares the table with the acknowledged commits, and checks all pages and indexes.
@@ -141,5 +151,6 @@ func (b bed) loseDatabaseNode(t *testing.T, lose func(node string) error) string
 		b.eventTime(t, node, "Failover", start), fenced, deleted, b.eventTime(t, "db-0", "SuccessfulAttachVolume", start),
 		b.eventTime(t, "db-0", "Started", start), commits, b.longestPause(t, writers[cluster.NodeC], "writer", start),
 		b.longestPause(t, "clients", "rbd", start))
+	b.awaitJobBesideDatabase(t)
 	return node
 }

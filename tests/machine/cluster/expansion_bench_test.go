@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-storage/holdfast/pkg/base/plan/executor"
 	"github.com/holdfast-storage/holdfast/pkg/base/storage"
 )
 
@@ -40,7 +43,7 @@ func BenchmarkExpansion(b *testing.B) {
 			last.start("", "holdfast", "osd", "replace", "3", disk, "--yes")
 			followJob(first)
 		})
-		fmt.Print(first.holdfast("plan", "list", "--all"), first.holdfast("coordinator", "history"))
+		printStageGaps(first)
 	})
 	b.Run("ceph", func(b *testing.B) {
 		first, last := start(b)
@@ -68,6 +71,20 @@ func BenchmarkExpansion(b *testing.B) {
 			ceph("osd crush remove osd.3")
 		})
 	})
+}
+
+// printStageGaps prints the time between the end of each stage and the start of the next. The long gaps are those between two jobs.
+func printStageGaps(m *machine) {
+	type listed struct{ Status executor.Status }
+	var plans []listed
+	m.lab.must(json.Unmarshal([]byte(m.holdfast("plan", "list", "--all", "-o", "json")), &plans))
+	plans = slices.DeleteFunc(plans, func(p listed) bool { return !p.Status.IsStage || p.Status.Since.IsZero() })
+	slices.SortFunc(plans, func(a, b listed) int { return a.Status.Since.Compare(b.Status.Since) })
+	fmt.Print("between stages:")
+	for i := 1; i < len(plans); i++ {
+		fmt.Print(" ", plans[i].Status.Since.Sub(plans[i-1].Status.Moved).Round(time.Second/10))
+	}
+	fmt.Println()
 }
 
 func measureMove(m *machine, what string, do func()) {

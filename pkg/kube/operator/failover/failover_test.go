@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/ceph/cephtest"
 	"github.com/holdfast-storage/holdfast/pkg/control/rollout/decide"
 	"github.com/holdfast-storage/holdfast/pkg/kube/api/v1alpha1"
+	"github.com/holdfast-storage/holdfast/pkg/kube/operator/identity"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/observe"
 	"github.com/holdfast-storage/holdfast/pkg/kube/operator/operatortest"
 )
@@ -110,6 +111,10 @@ func (b *bed) Fence(_ context.Context, c ceph.ClientAddress, _ time.Duration) er
 
 func (b *bed) Filesystems(context.Context) ([]ceph.Filesystem, error) {
 	return []ceph.Filesystem{{Name: "fs", DataPools: []string{"data"}}}, nil
+}
+
+func (b *bed) Dial(context.Context, ceph.Endpoint, ceph.Credentials) (ceph.Cluster, error) {
+	return b, nil
 }
 
 func (b *bed) Barrier(context.Context, string) error { return b.broken }
@@ -259,11 +264,26 @@ func TestTheImageOfAnInterruptedFailoverIsReported(t *testing.T) {
 	if b.broken = errors.New("a PG is down"); b.failOver() == nil {
 		t.Fatal("the failover has finished")
 	}
-	reports := []*fence.Report{{}}
-	operatortest.NoError(t, addFencedImages(t.Context(), b, []corev1.Node{*b.node()}, reports))
-	if got := reports[0].Problems; len(got) != 1 || got[0].Volume != "r1" || !got[0].Condition.IsBroken() {
-		t.Errorf("the problems are %+v", got)
+	if found, err := findFencedImages(t.Context(), b); err != nil || !slices.Equal(found[fence.NodeOf("n1")], []string{"r1"}) {
+		t.Errorf("the fenced images are %v: %v", found, err)
 	}
+}
+
+func TestAFailedFailoverIsFinishedWithoutNewEvidence(t *testing.T) {
+	b := newBed(t, "db StatefulSet s1")
+	leases, err := b.leaseVersions(t.Context())
+	operatortest.NoError(t, err)
+	b.Cache, b.Namespace, b.Dialer, b.started = b.API, operatortest.Name.Namespace, b, time.Now().Add(-time.Hour)
+	b.silences.SawLeases(0, leases) // long ago
+	s := &site{uid: "1", id: identity.Identity{Secret: &corev1.Secret{Annotations: map[string]string{"holdfast.io/failover-by-default": "a"}}}}
+	state := &moving{}
+	m := &mover{Watcher: b.Watcher, nodes: map[string]*moving{"n1": state}}
+	if b.broken = errors.New("a PG is down"); m.failOver(t.Context(), s, "n1", b.judge("n1"), state) == nil {
+		t.Fatal("the failover has finished")
+	}
+	b.broken = nil
+	operatortest.NoError(t, m.pass(t.Context(), s))
+	b.expect(outcome{"", "", "s1", "failover"})
 }
 
 func TestTheTaintOfARepairExpires(t *testing.T) {

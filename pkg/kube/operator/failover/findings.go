@@ -61,6 +61,8 @@ func (f *Findings) addLoss(l loss) {
 		Message: "node " + l.node + " does not respond", Action: "bring node " + l.node + " back",
 	}
 	switch claims := plural.List(l.waiting, maxNames); {
+	case l.unread != nil:
+		check.Message += "; its PVCs are unknown: " + l.unread.Error()
 	case len(l.waiting) == 0:
 		check.Message += "; no PVC waits for it"
 	case l.isMoving:

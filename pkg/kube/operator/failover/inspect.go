@@ -32,7 +32,8 @@ type inspector struct {
 	*Watcher
 
 	repairer repairer
-	mounts   map[string][]*mount // by node, from the last report that could be read
+	fenced   map[storage.NodeID][]string // the last result of findFencedImages
+	mounts   map[string][]*mount         // by node, from the last report that could be read
 }
 
 // mount is a problem that a node has reported.
@@ -65,11 +66,7 @@ func (in *inspector) pass(ctx context.Context, s *site) error {
 		j := in.judge(n.Name)
 		failed = errors.Join(failed, in.endOverdueRepair(ctx, n))
 		if isLost(n, j) {
-			lost, err := in.describeLoss(ctx, s, s.id.FailsOver(cluster.Spec), n, j)
-			if err != nil {
-				return err // the last findings stay
-			}
-			found.addLoss(lost)
+			found.addLoss(in.describeLoss(ctx, s, s.id.FailsOver(cluster.Spec), n, j))
 			continue
 		}
 		if j.Life == decide.Unproven && j.Silent > 0 {
@@ -126,40 +123,45 @@ func (in *inspector) readReports(ctx context.Context, s *site, nodes []corev1.No
 			return nil
 		})
 	}
-	if err := calls.Wait(); err != nil {
-		return reports, err
+	calls.Go(func() error {
+		found, err := findFencedImages(ctx, c)
+		if err == nil { // otherwise a repair would look finished
+			in.fenced = found
+		}
+		return err
+	})
+	err = calls.Wait()
+	for i, r := range reports {
+		for _, volume := range in.fenced[fence.NodeOf(nodes[i].Name)] {
+			if r != nil && !slices.ContainsFunc(r.Problems, func(p fence.Problem) bool { return p.Volume == volume && p.Condition.IsBroken() }) {
+				r.Problems = append(r.Problems, fence.Problem{Volume: volume, Condition: fence.Dead, Text: "its client is fenced"})
+			}
+		}
 	}
-	if err := addFencedImages(ctx, c, nodes, reports); err != nil { // a repair must not look finished
-		return make([]*fence.Report, len(nodes)), err
-	}
-	return reports, nil
+	return reports, err
 }
 
-// addFencedImages reports the RBD volumes that a node still has with a fenced client, as after a failover that its return has interrupted.
-// The node cannot tell that from its device.
-func addFencedImages(ctx context.Context, c ceph.Cluster, nodes []corev1.Node, reports []*fence.Report) error {
+// findFencedImages returns the RBD volumes that nodes still have with a fenced client, as after a failover that a node's return has
+// interrupted. The node cannot tell that from its device.
+func findFencedImages(ctx context.Context, c ceph.Cluster) (map[storage.NodeID][]string, error) {
 	fences, err := fence.Fences(c, "").List(ctx, "")
 	if err != nil && !errors.Is(err, fault.Precondition) { // the controllers report damaged ones
-		return fmt.Errorf("list the fences: %w", err)
+		return nil, fmt.Errorf("list the fences: %w", err)
 	}
+	found := map[storage.NodeID][]string{}
 	for _, stored := range fences {
 		f := stored.Value
-		i := slices.IndexFunc(nodes, func(n corev1.Node) bool { return fence.NodeOf(n.Name) == f.Node })
-		isReported := func(p fence.Problem) bool { return p.Volume == f.Volume && p.Condition.IsBroken() }
-		if i < 0 || slices.ContainsFunc(reports[i].Problems, isReported) {
-			continue
-		}
 		note, err := fence.Notes(c, "").Read(ctx, fence.Name(f.Node, f.Volume))
 		if err != nil && !errors.Is(err, fault.Precondition) {
-			return fmt.Errorf("read the Ceph clients of volume %s: %w", f.Volume, err)
+			return nil, fmt.Errorf("read the Ceph clients of volume %s: %w", f.Volume, err)
 		}
 		isLive := func(c fence.Client) bool { return !slices.Contains(f.Clients, c.Address) }
 		if note != nil && note.Value.Driver == storage.RBD && note.Value.Attaching == "" && len(note.Value.Clients) > 0 &&
 			!slices.ContainsFunc(note.Value.Clients, isLive) {
-			reports[i].Problems = append(reports[i].Problems, fence.Problem{Volume: f.Volume, Condition: fence.Dead, Text: "its client is fenced"})
+			found[f.Node] = append(found[f.Node], f.Volume)
 		}
 	}
-	return nil
+	return found, nil
 }
 
 // followMounts stores a node's mounts with problems, announces the new ones, and repairs those that are broken.

@@ -19,6 +19,7 @@ type loss struct {
 	waiting    []string // PVCs
 	why        string   // they wait
 	blocksFS   bool     // it has a CephFS client that others may wait for
+	unread     error    // why the PVCs are unknown
 	isMoving   bool
 	isFailover bool // the cluster has it turned on
 }
@@ -26,11 +27,14 @@ type loss struct {
 // mdsEviction is the time after which the MDS evicts a silent client itself (session_autoclose).
 const mdsEviction = 5 * time.Minute
 
-func (in *inspector) describeLoss(ctx context.Context, s *site, isFailover bool, n *corev1.Node, j decide.Judgement) (loss, error) {
+func (in *inspector) describeLoss(ctx context.Context, s *site, isFailover bool, n *corev1.Node, j decide.Judgement) loss {
+	ctx, cancel := context.WithTimeout(ctx, reportsTimeout)
+	defer cancel()
 	l := loss{node: n.Name, isFailover: isFailover}
 	t, err := readTenants(ctx, in.API, n.Name)
 	if err != nil {
-		return l, err
+		l.unread = err
+		return l
 	}
 	stored, _ := in.obstacle.Load(n.Name)
 	obstacle, _ := stored.(string)
@@ -52,10 +56,12 @@ func (in *inspector) describeLoss(ctx context.Context, s *site, isFailover bool,
 	case j.Life != decide.Dead:
 		l.why = "Ceph has not confirmed that the node is dead"
 	default:
-		l.why, err = in.whyPodsStay(ctx, s, n)
+		if l.why, err = in.whyPodsStay(ctx, s, n); err != nil {
+			l.why = "the Events of their pods have the reason"
+		}
 		l.isMoving = l.why == ""
 	}
-	return l, err
+	return l
 }
 
 // whyPodsStay gives the reason of the first pod that a failover leaves, or "".

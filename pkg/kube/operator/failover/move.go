@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-storage/holdfast/csi/fence"
@@ -39,9 +41,13 @@ type mover struct {
 }
 
 type moving struct {
-	due      time.Time
-	fenced   []ceph.ClientAddress
-	backFrom time.Time
+	due    time.Time
+	fenced []ceph.ClientAddress
+	told   []types.UID // the pods that have an Event about why they stay
+	// unfinished is the version of the Lease at a failover that has failed. It is finished without new evidence, which an overloaded
+	// cluster may not deliver, because its pods may already be fenced.
+	unfinished string
+	backFrom   time.Time
 }
 
 func (m *mover) pass(ctx context.Context, s *site) (failed error) {
@@ -58,7 +64,8 @@ func (m *mover) pass(ctx context.Context, s *site) (failed error) {
 	for i := range list.Items {
 		n := &list.Items[i]
 		j := m.judge(n.Name)
-		isDead := j.Life == decide.Dead && s.id.FailsOver(cluster.Spec)
+		isBegun := last[n.Name] != nil && j.Lease != "" && last[n.Name].unfinished == j.Lease && taintOf(n, v1alpha1.TaintFailover) != nil
+		isDead := (j.Life == decide.Dead || isBegun) && s.id.FailsOver(cluster.Spec)
 		if !isDead && taintOf(n, v1alpha1.TaintFailover) == nil {
 			m.obstacle.Delete(n.Name)
 			continue
@@ -88,11 +95,12 @@ func (m *mover) failOver(ctx context.Context, s *site, node string, j decide.Jud
 		err = m.moveTenants(ctx, c, node, j, state)
 	}
 	if err != nil {
-		m.obstacle.Store(node, err.Error())
+		state.unfinished = j.Lease
+		m.obstacle.Store(node, strings.ReplaceAll(err.Error(), "\n", "; "))
 		return fmt.Errorf("move the pods of node %s: %w", node, err)
 	}
 	m.obstacle.Delete(node)
-	state.due = time.Now().Add(repeatInterval)
+	state.due, state.unfinished = time.Now().Add(repeatInterval), ""
 	return nil
 }
 
@@ -118,10 +126,20 @@ func (m *mover) moveTenants(ctx context.Context, c ceph.Cluster, node string, j 
 			return err
 		}
 	}
+	left := slices.Collect(maps.Keys(todo.kept))
 	for _, p := range todo.moved {
-		err = errors.Join(err, client.IgnoreNotFound(m.deletePod(ctx, p)))
+		if failed := client.IgnoreNotFound(m.deletePod(ctx, p)); failed != nil {
+			left, err = append(left, p), errors.Join(err, failed)
+		}
 	}
-	return errors.Join(err, m.releaseVolumes(ctx, c, node))
+	err = errors.Join(err, m.releaseVolumes(ctx, c, node, left))
+	for p, why := range todo.kept {
+		if !isOfDaemonSet(p) && !slices.Contains(state.told, p.UID) {
+			state.told = append(state.told, p.UID)
+			m.emit(ctx, warning("NoFailover", "pod %s stays on the dead node %s, because %s", p.Name, node, why), p.reference(), p.volumes[0].claim)
+		}
+	}
+	return err
 }
 
 // deletePod does what Kubernetes' garbage collector does on a node that is out of service. A pod with finalizers, such as a Job's, outlives
@@ -133,8 +151,8 @@ func (m *mover) deletePod(ctx context.Context, p *pod) error {
 		p.Status.Conditions = append(
 			slices.DeleteFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.DisruptionTarget }),
 			corev1.PodCondition{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue, Reason: "Failover", Message: text})
-		patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-		if err := m.API.Status().Patch(ctx, p.Pod, patch, workloads.FieldOwner); err != nil {
+		before.UID = "" // the patch then has the UID, and fails for a successor
+		if err := m.API.Status().Patch(ctx, p.Pod, client.StrategicMergeFrom(before), workloads.FieldOwner); err != nil {
 			return fmt.Errorf("mark pod %s as failed: %w", p, err)
 		}
 	}
@@ -229,15 +247,16 @@ func awaitOSDs(ctx context.Context, c ceph.Cluster, volumes []*volume) error {
 	return errors.Join(err, barriers.Wait())
 }
 
-// releaseVolumes tells Kubernetes that the node no longer uses the volumes that none of its pods has. Kubernetes then detaches them.
-func (m *mover) releaseVolumes(ctx context.Context, c ceph.Cluster, node string) error {
+// releaseVolumes tells Kubernetes that the node no longer uses the volumes that none of its remaining pods has.
+// Kubernetes then detaches them.
+func (m *mover) releaseVolumes(ctx context.Context, c ceph.Cluster, node string, left []*pod) error {
 	var n corev1.Node
 	if err := m.API.Get(ctx, client.ObjectKey{Name: node}, &n); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	t, err := readTenants(ctx, m.API, node)
-	if err != nil {
-		return err
+	var t tenants
+	for _, p := range left {
+		t.volumes = append(t.volumes, p.volumes...)
 	}
 	before := n.DeepCopy()
 	for name, handle := range volumesInUse(before) {

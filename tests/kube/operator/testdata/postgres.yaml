@@ -85,3 +85,24 @@ spec:
       command: [sh, -ec, "while usleep 500000; do dd if=/dev/zero of=/own/file bs=4096 count=1 conv=fsync status=none; echo 1; done"]
       volumeMounts: [{name: own, mountPath: /own}]
   volumes: [{name: own, persistentVolumeClaim: {claimName: neighbour}}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: job}
+spec: {accessModes: [ReadWriteOnce], storageClassName: holdfast-cephfs, resources: {requests: {storage: 100Mi}}}
+---
+# A pod that its Job replaces only once it has failed. It runs beside PostgreSQL.
+apiVersion: batch/v1
+kind: Job
+metadata: {name: job}
+spec:
+  podFailurePolicy: {rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]}
+  template:
+    spec:
+      restartPolicy: Never
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: db}}}]
+      containers:
+        - {name: job, image: postgres:debian, imagePullPolicy: Never, command: [sleep, "100000"], volumeMounts: [{name: own, mountPath: /own}]}
+      volumes: [{name: own, persistentVolumeClaim: {claimName: job}}]
