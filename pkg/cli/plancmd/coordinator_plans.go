@@ -177,7 +177,11 @@ func coordinatorVerbRunner(verb agentapi.Verb, needsToken bool) func(*cobra.Comm
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "plan %s is %s: %s\n", v.ID, v.Phase, v.progress())
+			state := fmt.Sprintf("%s: %s", v.Phase, v.progress())
+			if v.PausedBy != "" { // its phase stays
+				state = v.progress()
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "plan %s is %s\n", v.ID, state)
 			return console.Emit(cmd, v, nil, func(io.Writer) {})
 		})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-storage/holdfast/pkg/cli/console"
 	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorapi"
 	v1 "github.com/holdfast-storage/holdfast/pkg/control/coordinator/coordinatorv1"
+	"github.com/holdfast-storage/holdfast/pkg/control/coordinator/fsm"
 	"github.com/holdfast-storage/holdfast/pkg/control/expansion"
 	"github.com/holdfast-storage/holdfast/pkg/control/pools"
 )
@@ -121,6 +122,11 @@ func followRunning(cmd *cobra.Command, wait bool, doesWork func(planView) bool) 
 		return err
 	})
 	i := slices.IndexFunc(list, func(v planView) bool { return doesWork(v) && v.PausedBy == "" && v.Phase.Moves() })
+	isPaused := func(v planView) bool { return v.Status.Expands && v.PausedBy != "" && v.PausedBy != fsm.Coordinator }
+	if at := slices.IndexFunc(list, isPaused); at >= 0 && i < 0 {
+		return nil, fault.New(fault.Busy, "plan %s does this work, and is paused: continue it with `%s plan resume %[1]s`",
+			shell.Quote(list[at].ID), console.Self(cmd))
+	}
 	if err != nil || i < 0 {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func TestALeavingMachineKeepsThreeCopies(t *testing.T) {
 	m1.awaitJob(plan.Running)
 	leaving = m3.start("", "holdfast", "leave", "--token", m3.prints(`"token": "(\w+)"`, "leave", "--dry-run", "-o", "json")[1])
 	l.eventually(writeLimit, "the departure waits for the expansion", func() (bool, string) {
-		text := m1.holdfast("nodes", "list")
+		text := m1.holdfast("status", "-o", "json")
 		return strings.Contains(text, "another plan is adding one of its OSDs"), text
 	})
 	m3.holdfast("leave", "--cancel")
