@@ -285,7 +285,7 @@ func (p *csiParts) serve(ctx context.Context, driver storage.Driver) error {
 		p.admin.AddNode(driver, n)
 		background = append(background, n.Run, func(ctx context.Context) error { return n.TrimEvery(ctx, p.flags.trimEvery) })
 		if p.flags.pluginRegistry != "" { // on a machine, the supervisor checks the mounts
-			background = append(background, n.Report)
+			background = append(background, func(ctx context.Context) error { return node.Report(ctx, n) })
 		}
 	}
 	p.added <- struct{}{}

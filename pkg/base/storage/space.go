@@ -33,4 +33,3 @@ func (s Space) String() string {
 	}
 	return text
 }
-

@@ -22,6 +22,7 @@ func FailureDomains() []string { return crush.DefaultTypes() }
 // Wider reports whether a bucket of type a can contain buckets of type b. It is false if either is not a default type.
 func Wider(a, b string) bool { return crush.DefaultTypes().Wider(a, b) }
 
+// IsInternal reports whether a pool belongs to Holdfast or to Ceph's manager.
 func IsInternal(pool string) bool { return pool == config.PoolRecords || placement.OfManager(pool) }
 
 // SpreadInternalPools gives the records pool and the manager's pools the widest failure domain of the other pools, if there are enough

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
 	"github.com/holdfast-storage/holdfast/pkg/base/plan"
+	"github.com/holdfast-storage/holdfast/pkg/base/shell"
 	"github.com/holdfast-storage/holdfast/pkg/ceph"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/survey"
@@ -53,7 +54,7 @@ func (p Planner) Next(ctx context.Context, r Request) (s Stage, _ error) {
 	}
 	if left.down != "" && (!r.Own.IsUrgent || r.Own.MoreCopies > 0 || len(left.weights) > 0 || left.isNewDown) {
 		return s, fault.New(fault.Unavailable, "%[1]s is down: the plan continues when it runs again, or is out; if it is lost, "+
-			"remove it or its machine, or run `ceph osd out %[1]s`", left.down)
+			"remove it or its machine, or run `ceph osd out %[1]s`", shell.Quote(left.down))
 	}
 	if left.down == "" && !left.drains && slices.ContainsFunc(r.Approved, func(c Consent) bool { return !c.KeepsPools }) {
 		g := pools.Growth{OSDs: left.weights}

@@ -17,9 +17,9 @@ func Kinds() []Kind { return []Kind{OneMachine, Members, Kubernetes} }
 // tests/arch compares this list with the checks that each kind runs.
 func WhyNotReported(c Code, kind Kind) string {
 	const (
-		pods    = "the conditions of the CephCluster name the pods that fail"
-		noSpec  = "`holdfast osd prepare` waits for its OSD"
-		alone   = "it needs a second machine"
+		pods   = "the conditions of the CephCluster name the pods that fail"
+		noSpec = "`holdfast osd prepare` waits for its OSD"
+		alone  = "it needs a second machine"
 	)
 	return map[Kind]map[Code]string{
 		OneMachine: {
@@ -31,11 +31,11 @@ func WhyNotReported(c Code, kind Kind) string {
 			ClusterDown: "there is no `holdfast down`", SupervisorDown: "there is no supervisor, and Kubernetes restarts the operator",
 			UpIncomplete: "the condition Ready has the reason", UpgradePending: "the task in the CephCluster's status shows the progress",
 			DaemonCrashloop: pods, CSIDown: pods,
-			AddressLost: "the operator replaces a monitor whose address is lost",
-			HostFull:    "kubelet reports DiskPressure",
-			MemoryLow:   "each daemon fits its caches to the limit of its container",
-			OSDDiskDead: "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
-			OSDDiverged: "a restore of the monitors does not compare the histories of OSDs",
+			AddressLost:        "the operator replaces a monitor whose address is lost",
+			HostFull:           "kubelet reports DiskPressure",
+			MemoryLow:          "each daemon fits its caches to the limit of its container",
+			OSDDiskDead:        "the operator does not read the disks; HF-OSD-DOWN names the OSD and its node",
+			OSDDiverged:        "a restore of the monitors does not compare the histories of OSDs",
 			VolumeWaits:        "the operator does not know which pods share a file; HF-OPS-SLOW reports the waiting requests",
 			VolumeCached:       "only a mount option enables the cache, and the node plugin does not know which other nodes have the volume",
 			VolumeOpen:         "a pod's securityContext and the StorageClass's mountOptions decide that",

@@ -3,13 +3,13 @@ package codes
 func mountTexts() map[Code]Text {
 	return map[Code]Text{
 		VolumeDown: {
-			Meaning:  "A volume that `holdfast volume mount` mounted on this machine is not mounted, or its mount or that of a PVC " +
-"does not work.",
+			Meaning: "A volume that `holdfast volume mount` mounted on this machine is not mounted, or its mount or that of a PVC " +
+				"does not work.",
 			Impact:   "Programs get errors at the mount point. The data that the volume had stored is unchanged.",
 			Diagnose: "`holdfast status` gives the cause. `fuser -vm PATH` lists the processes that use a stale mount. Also see DIR/log/csi.out.",
 			Fix: "Stop the processes that use the mount point; the volume is then reattached automatically. If it is not, run " +
 				"`holdfast volume mount NAME PATH`. If you no longer need the mount, run `holdfast volume umount NAME`. " +
-"On Kubernetes, the operator restarts the pods, or the status says why you must delete them.",
+				"On Kubernetes, the operator restarts the pods, or the status says why you must delete them.",
 			Verify: "`holdfast volume list` shows the mount point and no fault.",
 		},
 		VolumeEvicted: {
@@ -17,8 +17,8 @@ func mountTexts() map[Code]Text {
 			Impact: "Changes that the client made just before it lost contact may be lost. Holdfast mounts the volume again once no " +
 				"process uses the old mount.",
 			Diagnose: "`holdfast status` gives the time. Check the logs of the programs that use the volume, and the machine's network.",
-			Fix:      "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine. " +
-"On Kubernetes, the operator restarts the pods, and the Events of the PVC have the time.",
+			Fix: "Check the files that were changed at that time. Then repeat `holdfast volume mount NAME PATH` on that machine. " +
+				"On Kubernetes, the operator restarts the pods, and the Events of the PVC have the time.",
 		},
 		VolumeCached: {
 			Meaning: "This machine has mounted a CephFS volume with ceph-fuse and --page-cache, and another machine has mounted it too, or " +

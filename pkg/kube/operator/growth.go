@@ -282,13 +282,14 @@ func placementProgress(ctx context.Context, api *coordinatorapi.Client, namespac
 
 // describeJob describes an approved plan that is not a stage.
 func describeJob(namespace string, p *coordinatorv1.Plan) string {
-	for _, j := range coordinatorapi.JobsOf([]*coordinatorv1.Plan{p}, approval.Site(types.NamespacedName{Namespace: namespace}).Command) {
-		if j.Command != "" {
-			return j.Text + ": `" + j.Command + "`"
-		}
-		return j.Text
+	switch jobs := coordinatorapi.JobsOf([]*coordinatorv1.Plan{p}, approval.Site(types.NamespacedName{Namespace: namespace}).Command); {
+	case len(jobs) == 0:
+		return p.GetWhat()
+	case jobs[0].Command != "":
+		return jobs[0].Text + ": `" + jobs[0].Command + "`"
+	default:
+		return jobs[0].Text
 	}
-	return p.GetWhat()
 }
 
 func describeCost(p v1alpha1.ProposedPlan) string {

@@ -58,7 +58,7 @@ func TestBusyNodesStay(t *testing.T) {
 			for range 2 * runtime.NumCPU() {
 				load := exec.CommandContext(ctx, "sha256sum", "/dev/zero")
 				must(t, load.Start())
-				defer load.Wait() //nolint:errcheck // it is killed
+				defer load.Wait()
 			}
 		})
 	}}})

@@ -59,7 +59,8 @@ func (s *Silences) SawLeases(at time.Duration, versions map[string]string) {
 		}
 		nodes[name] = n
 	}
-	if s.leasesAt, s.nodes = at, nodes; 2*len(s.Late()) >= len(nodes) {
+	s.leasesAt, s.nodes = at, nodes
+	if 2*len(s.Late()) >= len(nodes) {
 		s.graceUntil = at + LeaseSilence
 	}
 }

@@ -154,7 +154,8 @@ func TestOnlyASilentNodeIsDeadInRandomOutages(t *testing.T) {
 		}
 		s.run(func(at time.Duration, node string, lease, answer time.Duration) {
 			// A node that has returned since the last observation is still judged by that one.
-			if deaths++; lease < LeaseSilence && lease > MaxGap || answer < CephSilence && answer > MaxGap {
+			deaths++
+			if lease < LeaseSilence && lease > MaxGap || answer < CephSilence && answer > MaxGap {
 				t.Fatalf("seed %d: %s is dead at %s, after %s without a renewal and %s without an answer: %v", seed, node, at, lease, answer, s.outages)
 			}
 		})

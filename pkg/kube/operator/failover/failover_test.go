@@ -78,7 +78,8 @@ func newBed(t *testing.T, pods ...string) *bed {
 		objects = append(objects, pv, pvc)
 		node.Status.VolumesInUse = append(node.Status.VolumesInUse, corev1.UniqueVolumeName(observe.AttachedPrefix+string(driver)+"^"+claim))
 		note := fence.NewNote(driver, fence.NodeOf("n1"), claim, "boot", "", "", time.Now())
-		if note.Clients = []fence.Client{{Address: ceph.ClientAddress(claim)}}; strings.Contains(claim, "unknown") {
+		note.Clients = []fence.Client{{Address: ceph.ClientAddress(claim)}}
+		if strings.Contains(claim, "unknown") {
 			note.Clients, note.Unknown = nil, "kernel"
 		}
 		_, err := fence.Notes(b, "").Write(t.Context(), fence.Name(note.Node, claim), nil, note)
@@ -206,7 +207,8 @@ func (b *bed) inspect(in *inspector, volumes ...string) string {
 	mounts := map[string][]*mount{}
 	operatortest.NoError(b.t, in.followMounts(b.t.Context(), b.node(), decide.Judgement{}, problems, mounts))
 	var found Findings
-	if found.addMounts(mounts["n1"]); len(found.Checks) == 0 {
+	found.addMounts(mounts["n1"])
+	if len(found.Checks) == 0 {
 		return ""
 	}
 	return found.Checks[0].Action
@@ -254,14 +256,16 @@ func TestAJobsPodFailsBeforeItsVolumeIsReleased(t *testing.T) {
 	operatortest.NoError(t, b.API.Get(t.Context(), client.ObjectKeyFromObject(p), p))
 	p.Finalizers = []string{"batch.kubernetes.io/job-tracking"}
 	operatortest.NoError(t, errors.Join(b.API.Update(t.Context(), p), b.failOver(), b.API.Get(t.Context(), client.ObjectKeyFromObject(p), p)))
-	if b.expect(outcome{"backup", "", "r1", "failover"}); p.Status.Phase != corev1.PodFailed || p.DeletionTimestamp.IsZero() {
+	b.expect(outcome{"backup", "", "r1", "failover"})
+	if p.Status.Phase != corev1.PodFailed || p.DeletionTimestamp.IsZero() {
 		t.Errorf("the pod is %+v", p)
 	}
 }
 
 func TestTheImageOfAnInterruptedFailoverIsReported(t *testing.T) {
 	b := newBed(t, "db StatefulSet r1 s1", "other - r2")
-	if b.broken = errors.New("a PG is down"); b.failOver() == nil {
+	b.broken = errors.New("a PG is down")
+	if b.failOver() == nil {
 		t.Fatal("the failover has finished")
 	}
 	if found, err := findFencedImages(t.Context(), b); err != nil || !slices.Equal(found[fence.NodeOf("n1")], []string{"r1"}) {
@@ -278,7 +282,8 @@ func TestAFailedFailoverIsFinishedWithoutNewEvidence(t *testing.T) {
 	s := &site{uid: "1", id: identity.Identity{Secret: &corev1.Secret{Annotations: map[string]string{"holdfast.io/failover-by-default": "a"}}}}
 	state := &moving{}
 	m := &mover{Watcher: b.Watcher, nodes: map[string]*moving{"n1": state}}
-	if b.broken = errors.New("a PG is down"); m.failOver(t.Context(), s, "n1", b.judge("n1"), state) == nil {
+	b.broken = errors.New("a PG is down")
+	if m.failOver(t.Context(), s, "n1", b.judge("n1"), state) == nil {
 		t.Fatal("the failover has finished")
 	}
 	b.broken = nil

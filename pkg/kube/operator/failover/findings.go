@@ -75,7 +75,8 @@ func (f *Findings) addLoss(l loss) {
 			check.Action += ". For the operator to move them, " + turnOn
 		}
 	}
-	if f.Checks = append(f.Checks, check); l.blocksFS {
+	f.Checks = append(f.Checks, check)
+	if l.blocksFS {
 		f.Stalls = cmp.Or(f.Stalls, "CephFS may wait for the clients of node "+l.node)
 	}
 }

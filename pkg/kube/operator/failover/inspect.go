@@ -72,7 +72,8 @@ func (in *inspector) pass(ctx context.Context, s *site) error {
 		if j.Life == decide.Unproven && j.Silent > 0 {
 			found.Stalls = cmp.Or(found.Stalls, "they may wait for node "+n.Name+", which is silent")
 		}
-		if mounts[n.Name] = in.mounts[n.Name]; reports[i] != nil {
+		mounts[n.Name] = in.mounts[n.Name]
+		if reports[i] != nil {
 			failed = errors.Join(failed, in.followMounts(ctx, n, j, reports[i].Problems, mounts))
 		}
 		all = append(all, mounts[n.Name]...)
@@ -181,11 +182,13 @@ func (in *inspector) followMounts(
 		if k := kinds[p.Condition]; !isKnown && m.volume != nil && k.reason != "" {
 			in.emit(ctx, warning(k.reason, "the mount of PVC %s on node %s: %s", m.volume.claim.Name, n.Name, p.Text), m.volume.objects()...)
 		}
-		if list = append(list, m); p.Condition.IsBroken() {
+		list = append(list, m)
+		if p.Condition.IsBroken() {
 			broken = append(broken, m)
 		}
 	}
-	if into[n.Name] = list; j.Silent > 0 { // only kubelet can end a pod
+	into[n.Name] = list
+	if j.Silent > 0 { // only kubelet can end a pod
 		return nil
 	}
 	return in.repairer.run(ctx, in.Watcher, n, broken)

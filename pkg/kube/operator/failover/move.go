@@ -74,7 +74,8 @@ func (m *mover) pass(ctx context.Context, s *site) (failed error) {
 		if state == nil {
 			state = &moving{}
 		}
-		if m.nodes[n.Name] = state; time.Now().Before(state.due) {
+		m.nodes[n.Name] = state
+		if time.Now().Before(state.due) {
 			continue
 		}
 		state.due = time.Now().Add(retryInterval)
@@ -283,7 +284,8 @@ func (m *mover) releaseVolumes(ctx context.Context, c ceph.Cluster, node string,
 
 // readmit removes the taint once kubelet has unmounted the volumes that were taken from it. A new pod would get their dead mounts.
 func (m *mover) readmit(ctx context.Context, n *corev1.Node, state *moving) error {
-	if state.fenced = nil; state.backFrom.IsZero() {
+	state.fenced = nil
+	if state.backFrom.IsZero() {
 		state.backFrom = time.Now()
 	}
 	for name := range volumesInUse(n) {

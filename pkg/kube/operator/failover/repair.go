@@ -91,7 +91,8 @@ func (r *repairer) whyNot(ctx context.Context, api client.Client, m *mount) stri
 		return ""
 	}
 	recent := slices.DeleteFunc(r.attempts[m.Volume], func(t time.Time) bool { return time.Since(t) > attemptsPeriod })
-	if r.attempts[m.Volume] = recent; len(recent) >= maxAttempts {
+	r.attempts[m.Volume] = recent
+	if len(recent) >= maxAttempts {
 		return "restarts have not helped"
 	}
 	for _, p := range m.volume.pods {
