@@ -12683,7 +12683,7 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [nodes/status] # to release the fenced volumes of a dead node; the same policy denies other changes
-    verbs: [patch]
+    verbs: [get, patch]
   - apiGroups: [coordination.k8s.io]
     resources: [leases] # to notice a dead node
     verbs: [list]
@@ -12906,9 +12906,9 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, seccompProfile: {type: RuntimeDefault}}
       # After a drain, both pods may be on one node. If that node fails, reschedule them after 20 seconds instead of five minutes.
       tolerations:
+        - {key: holdfast.io/repair, operator: Exists, effect: NoSchedule} # only the operator removes this taint
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
-        - {key: holdfast.io/repair, operator: Exists, effect: NoSchedule} # only the operator removes this taint
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
