@@ -30,7 +30,7 @@ func Describe(spec v1alpha1.CephClusterSpec, id identity.Identity) string {
 	case spec.DisruptionManagement.Failover == v1alpha1.FailoverNever:
 		return v1alpha1.FailoverNever
 	}
-	return v1alpha1.FailoverNever + ": to move the pods of a dead node within a minute, " + turnOn
+	return v1alpha1.FailoverNever + ": to move the pods of a dead node, " + turnOn
 }
 
 // Findings is what the cluster's status says about nodes and mounts.
