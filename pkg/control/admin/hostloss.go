@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/holdfast-storage/holdfast/pkg/base/fault"
+	"github.com/holdfast-storage/holdfast/pkg/base/wait"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/commands"
 	"github.com/holdfast-storage/holdfast/pkg/ceph/config"
 	"github.com/holdfast-storage/holdfast/pkg/health/pgstate"
@@ -75,6 +77,16 @@ func CheckHostLoss(ctx context.Context, c commands.Conn, host string) (loss Host
 		}
 	}
 	return loss, nil
+}
+
+// AwaitHostDown returns when no OSD of a host is up, or ctx is done. An OSD that is purged while it runs can boot again with its open
+// session, and then stays in the OSD map without a host.
+func AwaitHostDown(ctx context.Context, c commands.Conn, host string) {
+	_ = wait.Until(ctx, time.Second, func() (bool, error) { // the host is removed in any case
+		tree, err := commands.OSDTree(ctx, c)
+		hosts := hostsIn(tree)
+		return !slices.ContainsFunc(tree.Nodes, func(n commands.TreeNode) bool { return hosts[n.ID] == host && n.Status == "up" }), err
+	})
 }
 
 // RemoveHost deletes a host with its OSDs, whatever they store, and the keys of its other daemons.

@@ -251,6 +251,9 @@ func (p *pass) deleteRemains(ctx context.Context, m roster.Machine) error {
 	if err := hardware.Stay(ctx, p.api, m.Name); err != nil { // it may have died while it was leaving
 		return failed(err)
 	}
+	stopping, cancel := context.WithTimeout(ctx, LeadTimeout/4)
+	defer cancel()
+	admin.AwaitHostDown(stopping, p.ceph, m.Name)
 	if err := admin.RemoveHost(ctx, p.ceph, m.Name, m.Manager(), m.MetadataServer()); err != nil {
 		return failed(err)
 	}
