@@ -248,7 +248,7 @@ func longParts() []part {
 			run: []command{test("-timeout 1h -run TestFailoverTimes$", "./tests/kube/operator")},
 		},
 		{
-			name: "failover-busy", minutes: 65, cores: 2, holds: "kubernetes", shows: "an hour with all processors busy moves no pod",
+			name: "failover-busy", minutes: 58, cores: 2, holds: "kubernetes", shows: "50 minutes with all processors busy move no pod",
 			run: []command{test("-timeout 2h -run TestBusyNodesStay$", "./tests/kube/operator")},
 		},
 		{

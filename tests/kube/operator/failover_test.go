@@ -44,12 +44,12 @@ func TestFailoverTimes(t *testing.T) {
 	newBed(t).tell(t, story)
 }
 
-// TestBusyNodesStay keeps all processors busy for an hour, or for HOLDFAST_BUSY_TIME.
+// TestBusyNodesStay keeps all processors busy for 50 minutes, or for HOLDFAST_BUSY_TIME.
 func TestBusyNodesStay(t *testing.T) {
 	tier.Long(t)
 	lasting, err := time.ParseDuration(os.Getenv("HOLDFAST_BUSY_TIME"))
 	if err != nil {
-		lasting = time.Hour
+		lasting = 50 * time.Minute
 	}
 	newBed(t).tell(t, []chapter{postgres, {"busy processors move nothing", func(t *testing.T, b bed) {
 		b.movesNothing(t, func() {

@@ -68,7 +68,7 @@ func evaluator(t *testing.T) func(expression string, input map[string]any) ref.V
 	}
 }
 
-func TestTheOperatorMayChangeOneTaintOfANodeAndNothingElse(t *testing.T) {
+func TestTheOperatorMayChangeItsTaintsOfANodeAndNothingElse(t *testing.T) {
 	policy := policyOf(t, "holdfast-taints")
 	evaluate := evaluator(t)
 	out := corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "holdfast", Effect: corev1.TaintEffectNoExecute}
@@ -82,6 +82,8 @@ func TestTheOperatorMayChangeOneTaintOfANodeAndNothingElse(t *testing.T) {
 		{"a label changes", func(n *corev1.Node) { n.Labels = map[string]string{"a": "c"} }, false},
 		{"an annotation comes", func(n *corev1.Node) { n.Annotations = map[string]string{"a": "b"} }, false},
 		{"autoscalers must keep it", func(n *corev1.Node) { n.Annotations = map[string]string{"karpenter.sh/do-not-repair": "true"} }, true},
+		{"its status changes", func(n *corev1.Node) { n.Status.Phase = corev1.NodeRunning }, false},
+		{"another driver's volume", func(n *corev1.Node) { n.Status.VolumesInUse = []corev1.UniqueVolumeName{"kubernetes.io/csi/a^b"} }, false},
 		{"it is cordoned", func(n *corev1.Node) { n.Spec.Unschedulable = true }, false},
 	} {
 		was := &corev1.Node{
@@ -102,15 +104,18 @@ func TestTheOperatorMayChangeOneTaintOfANodeAndNothingElse(t *testing.T) {
 			if back {
 				input["object"], input["oldObject"] = input["oldObject"], input["object"]
 			}
-			variables := map[string]any{}
+			variables, isAllowed := map[string]any{}, true
+			input["variables"] = variables // each sees the earlier ones
 			for _, v := range policy.Spec.Variables {
 				variables[v.Name] = evaluate(v.Expression, input)
 			}
-			input["variables"] = variables
 			for _, v := range policy.Spec.Validations {
-				if got := evaluate(v.Expression, input); got.Value() != c.want {
-					t.Errorf("%s, backwards %v: %v, want %v", c.name, back, got, c.want)
+				if allows, _ := evaluate(v.Expression, input).Value().(bool); !allows {
+					isAllowed = false
 				}
+			}
+			if isAllowed != c.want {
+				t.Errorf("%s, backwards %v: %v, want %v", c.name, back, isAllowed, c.want)
 			}
 		}
 	}
